@@ -33,11 +33,22 @@ pub struct EventStream {
     pub events: Vec<Event>,
     /// When each of them has arrived.
     pub arrivals: Vec<Instant>,
+    /// Set if the node has ended it with a status of its own.
+    pub last_word: Option<LastWord>,
     decoder: SseDecoder,
     last_id: Option<Arc<str>>,
     retry_ms: Option<u32>,
     /// The beginning of the current line: all of a comment, or else one byte.
     line: Vec<u8>,
+}
+
+/// The status of a gRPC call, or the close code of a WebSocket.
+#[derive(Clone)]
+pub struct LastWord {
+    /// Its number.
+    pub status: i32,
+    /// The JSON of an error of gRPC, or the message of a method that gives only one.
+    pub result: Option<String>,
 }
 
 impl EventStream {
@@ -58,6 +69,7 @@ impl EventStream {
             headers,
             events: Vec::new(),
             arrivals: Vec::new(),
+            last_word: None,
             // The reader of the body has the limit.
             decoder: SseDecoder::with_limit(NonZeroUsize::MAX),
             last_id: None,

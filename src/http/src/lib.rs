@@ -34,7 +34,7 @@ pub use client::{
 pub use connections::{Connections, SendError, connect};
 pub use departure::Departure;
 pub use error::HttpError;
-pub use events::{Event, EventStream, Listener};
+pub use events::{Event, EventStream, LastWord, Listener};
 pub use gateway::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
 pub use media_type::{is_json, media_type, media_type_in};
 pub use messages::Splitter;

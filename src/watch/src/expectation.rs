@@ -196,6 +196,7 @@ impl Expectation {
     async fn answer_for(&self, response: &Response) -> Outcome {
         let (is_success, text) = match &self.condition {
             Some(condition) => self.test(condition, response).await?,
+            None if let Some(doubt) = response.doubt_of_status() => unknown(doubt)?,
             None if self.is_about_status(&response.request) => {
                 let text = response.masked(&response.answer.text);
                 return Ok(Answer {

@@ -100,7 +100,9 @@ impl AppFile {
     /// An unknown name, with the nearest known one.
     pub fn request(&self, text: &str) -> Result<Request, String> {
         if text.contains(' ') {
-            let mut request = Request::parse(text)?;
+            let ports = || self.with_kinds().flat_map(|(_, it)| &it.ports);
+            let has_port = |name: &str| ports().any(|it| it.endpoint.as_str() == name);
+            let mut request = Request::parse(text)?.for_ports(has_port);
             // A kind may be another release, with more methods.
             let mut checked = self
                 .with_kinds()

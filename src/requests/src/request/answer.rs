@@ -78,6 +78,8 @@ pub struct Received {
     pub events: Option<Arc<[Event]>>,
     /// Whether the text is the JSON list of those.
     pub is_list: bool,
+    /// The status with which the node has ended that stream. An error there leaves its messages readable.
+    pub last_status: Option<i32>,
     /// Whether it has all of its body.
     pub extent: Extent,
     is_declared_json: bool,
@@ -188,6 +190,7 @@ impl Received {
             is_undecoded: false,
             events: None,
             is_list: false,
+            last_status: None,
             extent: Extent::Whole,
             is_declared_json: false,
         }

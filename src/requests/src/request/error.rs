@@ -114,7 +114,7 @@ pub enum RequestError {
     /// A WebSocket has more messages than replies.
     #[doc(hidden)]
     #[error(
-        "the node sends more than one message for each that it gets; give a named request a filter that selects the reply, as in `ws /feed | select(.type == \"ack\")`"
+        "the node sends messages that are no replies; give a named request a filter that selects the reply, as in `ws /feed | select(.type == \"ack\")`"
     )]
     Unasked,
     /// A gRPC method is unknown, or a message does not fit it.

@@ -12,7 +12,10 @@ use futures::{future::BoxFuture, stream::BoxStream};
 use node_http::{Connections, TlsConfig};
 use reqwest::header::HeaderMap;
 
-use super::{answer::Received, condition::Condition, error::RequestError};
+use super::{
+    HTTP, Protocol, Request, RequestKind, answer::Received, condition::Condition,
+    error::RequestError,
+};
 use crate::data;
 
 /// The default port.
@@ -120,6 +123,22 @@ pub fn client() -> Result<&'static dyn Client, RequestError> {
         let text = "this build has no gRPC; turn on the cargo feature `grpc` of trellis";
         RequestError::Schema(text.to_owned())
     })
+}
+
+impl Request {
+    /// The same request for an application that serves gRPC at its port `http`, unless it `has_port` `grpc`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn for_ports(mut self, has_port: impl Fn(&str) -> bool) -> Self {
+        if let (Protocol::Grpc, RequestKind::Http { port, .. }) = (self.protocol, &mut self.kind)
+            && port == PORT
+            && !has_port(PORT)
+            && has_port(HTTP)
+        {
+            HTTP.clone_into(port);
+        }
+        self
+    }
 }
 
 /// Whether `condition` tells the names of statuses apart.

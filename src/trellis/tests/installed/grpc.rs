@@ -76,13 +76,46 @@ fn each_shape_of_a_streaming_method_is_a_stream() {
         r#"SEND grpc test.Echo/Last: {"text": "first"}"#,
         r#"SEND grpc test.Echo/Last: {"text": "last"}"#,
         "I close grpc test.Echo/Last to WEB",
-        r#"the answer has `map(.text)` = ["last"]"#,
+        "the answer has /text = last",
         "ann listens",
         "bob listens",
         "ann has heard ann",
         "bob has heard bob",
     ];
     check(&steps, 0, PASSED);
+}
+
+#[test]
+fn a_stream_has_the_status_with_which_its_node_ends_it() {
+    let (open, close) = (
+        "SEND grpc test.Echo/Drop: {}",
+        "I close grpc test.Echo/Drop to WEB",
+    );
+    let steps = [
+        "I send grpc test.Echo/List to WEB, expecting OK",
+        "the answer has `all(.paid | not) and length == 1`",
+        r#"the answer does not contain "error""#,
+        "I send grpc test.Echo/Lose to WEB, expecting DATA_LOSS",
+        "WEB answers grpc test.Echo/Lose with DATA_LOSS within 30 seconds",
+        "the answer has /0/paid = false",
+        open,
+        close,
+        "the answer has status = DATA_LOSS",
+    ];
+    check(&steps, 0, PASSED);
+    for steps in [
+        &["I send grpc test.Echo/Lose to WEB, expecting OK"][..],
+        &["WEB answers grpc test.Echo/Lose with OK within 5 seconds"],
+        &[open, close],
+    ] {
+        check(steps, 1, &["kind: violation"]);
+    }
+    let follow = "I send grpc test.Echo/Follow to WEB";
+    check(
+        &[follow, "the answer has status = OK"],
+        1,
+        &["no status until", INCONCLUSIVE],
+    );
 }
 
 #[test]
@@ -107,7 +140,7 @@ fn only_a_status_of_the_node_is_an_answer() {
         ),
         (
             &["WEB answers grpc test.Echo/List with /1 within 1 hour"],
-            "has ended it with 0",
+            "has ended it with OK",
         ),
     ] {
         check(steps, 1, &[reason, INCONCLUSIVE]);

@@ -7,7 +7,7 @@ use std::{
 };
 
 use test_support::machine::has;
-use tokio_tungstenite::tungstenite::{Message, accept};
+use tokio_tungstenite::tungstenite::{Message, accept, protocol::CloseFrame};
 
 use super::{assert_steps, trellis, with_file};
 
@@ -36,7 +36,13 @@ fn serve(mut stream: TcpStream) {
             while let Ok(message @ Message::Text(_)) = socket.read() {
                 socket.send(message.clone()).unwrap();
                 if message == Message::text("bye") {
-                    socket.close(None).unwrap();
+                    let reason = "bye".into();
+                    socket
+                        .close(Some(CloseFrame {
+                            code: 4401.into(),
+                            reason,
+                        }))
+                        .unwrap();
                 }
             }
             return;
@@ -45,7 +51,9 @@ fn serve(mut stream: TcpStream) {
             let mut socket = accept(stream).unwrap();
             let mut next = Message::text(r#"{"hello": true}"#);
             while path == "/silent" || socket.send(next).is_ok() {
-                let Ok(message) = socket.read() else { break };
+                let Ok(message @ (Message::Text(_) | Message::Ping(_))) = socket.read() else {
+                    break;
+                };
                 next = message;
             }
             return;
@@ -64,7 +72,10 @@ fn serve(mut stream: TcpStream) {
 /// `SEND request: text` in `steps` stands for a step with a doc string.
 pub(super) fn steps_of(steps: &[&str]) -> String {
     let lines = steps.iter().map(|step| {
-        match step.strip_prefix("SEND ").and_then(|it| it.split_once(": ")) {
+        match step
+            .strip_prefix("SEND ")
+            .and_then(|it| it.split_once(": "))
+        {
             Some((request, body)) => {
                 format!("\n* I send {request} to WEB:\n\"\"\"\n{body}\n\"\"\"")
             }
@@ -117,6 +128,8 @@ fn a_conversation_has_one_connection() {
 #[test]
 fn the_body_of_a_websocket_is_sent_once_and_a_response_can_be_a_stream() {
     let steps = [
+        "SEND ws /echo: bye",
+        "WEB answers ws /echo with status = 4401 within 30 seconds",
         "WEB answers greets with /0/user = WEB within 30 seconds",
         "I send greets to WEB",
         "for 500 ms, WEB answers greets with `length` = 1",
@@ -246,9 +259,15 @@ fn outside_steps_a_message_gets_one_reply() {
     let load = |path| format!("I keep sending ws {path} 5 times a second:\n\"\"\"\n1\n\"\"\"");
     let (greets, silent) = (load("/greets"), load("/silent"));
     for (steps, parts) in [
-        (&[&*greets, "the cluster runs for 1 hour"][..], ["selects the reply", "kind: mistake"]),
+        (
+            &[&*greets, "the cluster runs for 1 hour"][..],
+            ["selects the reply", "kind: mistake"],
+        ),
         (&[&*silent], ["no answer", INCONCLUSIVE]),
-        (&["I keep sending misspelt 5 times a second"], ["the last one: {", INCONCLUSIVE]),
+        (
+            &["I keep sending misspelt 5 times a second"],
+            ["the last one: {", INCONCLUSIVE],
+        ),
     ] {
         check_with(file, steps, 1, &parts);
     }
@@ -256,7 +275,10 @@ fn outside_steps_a_message_gets_one_reply() {
 
 #[test]
 fn a_subscriber_of_mosquitto_is_a_stream() {
-    if !has(&["which", "mosquitto_sub"], "apt-get install mosquitto mosquitto-clients") {
+    if !has(
+        &["which", "mosquitto_sub"],
+        "apt-get install mosquitto mosquitto-clients",
+    ) {
         return;
     }
     let trellis = trellis();

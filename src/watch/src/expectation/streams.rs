@@ -122,8 +122,12 @@ impl Expectation {
         let Some(events) = call.before_failure().await else {
             return self.judge(call, begun, Err(error)).await;
         };
+        let has_status = events.as_ref().is_ok_and(Response::has_last_status);
         let mut outcome = self.judge(call, begun, events).await;
         let reads_body = self.reads_body(call.request());
+        if has_status && !reads_body && !self.is_lasting && self.condition.is_some() {
+            return outcome;
+        }
         // A stream that has ended shows nothing about the rest of a period, or about the present.
         let is_met = self.is_met(call.request(), &outcome)
             && !self.is_lasting

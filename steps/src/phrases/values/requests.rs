@@ -191,6 +191,9 @@ pub(super) async fn accept(
         .journal()
         .note(format!("{answered} {}", answer.status));
     let seen = format!("{answered} {}", response.masked(&answer.to_string()));
+    if let Some(doubt) = response.doubt_of_status().filter(|_| !statuses.is_empty()) {
+        return Err(StepError::inconclusive(format!("{text}: {doubt}")));
+    }
     // A later step may want to read an error that comes with the status 200.
     let has_good_status = answer.is_success || matches!(answer.status, 0 | 200..300);
     if !(statuses.contains(&answer.status) || statuses.is_empty() && has_good_status) {

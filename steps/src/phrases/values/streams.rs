@@ -19,7 +19,7 @@ use trellis_sessions::{StepError, StepResult};
 
 use super::{
     exchanges::{keep_exchange, unanswered},
-    last_answer::keep_answer,
+    last_answer::{keep_answer, require_reading_of_error},
     outgoing::request_of,
 };
 
@@ -72,7 +72,7 @@ pub(super) fn messages_of(stream: &Stream, has_texts: bool) -> ClusterEvent {
 }
 
 /// Closes a stream, and keeps the list of all its messages for `the answer has`.
-/// If it was open until now, that list also proves an absence. A later step opens a new stream.
+/// If it was open until now, that list also proves an absence up to this moment. A later step opens a new stream.
 ///
 /// ```gherkin
 /// When I send ws /feed to NODE_1
@@ -93,6 +93,13 @@ async fn close(world: &mut TrellisWorld, request: RequestText, node: NodeRef) ->
         )));
     };
     keep_exchange(world, &call, std::time::Duration::ZERO, Some(&response));
-    keep_answer(world, response).await;
+    let response = keep_answer(world, response).await;
+    if !response.answer.is_success {
+        let seen = format!(
+            "{name} answered {label} with {}",
+            response.masked(&response.answer.to_string())
+        );
+        require_reading_of_error(world, &seen, false);
+    }
     Ok(())
 }

@@ -155,7 +155,8 @@ impl Checker<'_> {
         if let Some((_, filter)) = split_filter(text) {
             self.literal(filter, span, "a filter")?;
         }
-        Request::parse(text).map_err(|error| self.at(span.clone(), error))
+        let request = Request::parse(text).map_err(|error| self.at(span.clone(), error))?;
+        Ok(request.for_ports(|name| self.known.ports.iter().any(|it| it == name)))
     }
 
     /// `within` is the time limit of a request without its own.

@@ -6,7 +6,7 @@
 use std::{future::ready, sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::BoxFuture};
-use node_http::{Connections, Departure, Event, EventStream, Listener};
+use node_http::{Connections, Departure, Event, EventStream, LastWord, Listener};
 use tokio::sync::watch;
 use trellis_clock::timeout;
 use trellis_requests::{
@@ -283,10 +283,41 @@ impl Call {
         if let Some(refusal) = usage.run(&self.client, own, within).await? {
             return self.read(refusal, manner.within).await;
         }
+        if self.is_grpc() && own.expected.is_some() {
+            return self.await_status(&stream, within, !manner.is_wait).await;
+        }
         if manner.keeps_streams || had_ended {
             return Err(end_of(&stream).await);
         }
         self.so_far().await
+    }
+
+    /// The whole response of a gRPC call that is expected to end. If it `is_over` then, the next step begins a new one.
+    async fn await_status(
+        &self,
+        stream: &Stream,
+        within: Duration,
+        is_over: bool,
+    ) -> Result<Response, RequestError> {
+        let end = timeout(within, end_of(stream)).await;
+        let end = end.map_err(|_| RequestError::TimedOut(within))?;
+        let mut received = self.events(Extent::Whole, |all| all).expect("it has begun");
+        let status = received.last_status.ok_or(end)?;
+        received.extent = Extent::Whole;
+        received.answer.status = status;
+        received.answer.is_success = status == 0;
+        let open = self
+            .client
+            .own(&self.request)?
+            .stream
+            .as_ref()
+            .and_then(|it| it.open.upgrade());
+        if let Some(open) = open.filter(|_| is_over) {
+            open.open
+                .lock()
+                .retain(|_, (it, _)| !it.end.same_channel(&stream.end));
+        }
+        self.read(received, within).await
     }
 
     async fn receive(
@@ -328,7 +359,7 @@ impl Call {
     ) -> Option<Received> {
         // Before the messages, so that none is missing from a stream that has ended.
         let gap = self.shared.as_ref().and_then(|it| gap_of(&self.client, it));
-        let (status, headers, events, is_empty) = {
+        let (status, headers, events, is_empty, last_word) = {
             let stream = self.stream.borrow();
             let stream = stream.as_ref()?;
             let events = select(&stream.events).into();
@@ -337,8 +368,19 @@ impl Call {
                 stream.headers.clone(),
                 events,
                 stream.events.is_empty(),
+                stream.last_word.clone(),
             )
         };
+        let last_status = last_word.as_ref().map(|it| it.status);
+        if let Some(LastWord {
+            status,
+            result: Some(json),
+        }) = last_word.filter(|_| is_empty)
+        {
+            let mut received = Received::of_grpc(status, headers, json);
+            received.last_status = last_status;
+            return Some(received);
+        }
         let mut received = match self.shared {
             Some(_) => Received::of_messages(status, headers, events),
             None => Received::of_events(status, headers, events),
@@ -346,6 +388,7 @@ impl Call {
         if self.is_command() || self.is_grpc() {
             (received.answer.status, received.http_status) = (0, None);
         }
+        received.last_status = last_status;
         received.extent = match gap {
             Some(gap) => gap,
             None if is_empty && self.is_command() => Extent::Unconnected,

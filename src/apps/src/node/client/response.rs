@@ -351,10 +351,10 @@ impl Response {
         {
             part.value = Some(typed);
         }
-        if Section::of(&condition.value) == Some(Section::Status)
-            && let Some(name) = self.status_name_for(condition)
-        {
-            part.value = Some(name.into());
+        if Section::of(&condition.value) == Some(Section::Status) {
+            part.doubt = self.doubt_of_status();
+            let name = self.status_name_for(condition);
+            part.value = name.map(Into::into).or(part.value);
         }
         Ok(part)
     }
@@ -362,14 +362,14 @@ impl Response {
     /// The name of its status, if it is that of a gRPC call and `condition` tells such names apart.
     fn status_name_for(&self, condition: &Condition) -> Option<&'static str> {
         let own = self.client.own(&self.request).ok()?;
-        let name = STATUSES.get(usize::try_from(self.answer.status).ok()?)?;
+        let name = STATUSES.get(usize::try_from(self.status()).ok()?)?;
         (own.protocol == Protocol::Grpc && is_about_names(condition)).then_some(name)
     }
 
     fn whole(&self, section: Section) -> Value {
         let headers = &self.received.headers;
         match section {
-            Section::Status => self.answer.status.into(),
+            Section::Status => self.status().into(),
             Section::Headers => header_object(headers).into(),
             Section::Cookies => {
                 let cookies =

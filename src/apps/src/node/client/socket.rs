@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use futures::{FutureExt as _, SinkExt as _, StreamExt as _};
+use futures::{FutureExt as _, SinkExt as _, Stream, StreamExt as _};
 use readable::in_one_line;
 use reqwest::{
     StatusCode, Upgraded,
@@ -14,7 +14,7 @@ use reqwest::{
 use tokio_tungstenite::{
     WebSocketStream,
     tungstenite::{
-        Bytes, Message,
+        self, Bytes, Message,
         handshake::{client::generate_key, derive_accept_key},
         protocol::{Role, WebSocketConfig},
     },
@@ -32,6 +32,13 @@ const READ_BYTES: usize = 4 << 10;
 const SHOWN_CHARS_MAX: usize = 300;
 
 pub(super) type Socket = WebSocketStream<Upgraded>;
+
+/// How a socket has ended.
+pub(super) struct End {
+    /// The close code of the node.
+    pub(super) code: Option<u16>,
+    pub(super) text: String,
+}
 
 impl NodeClient {
     /// Opens the WebSocket of `http`. The inner error is the response of a node that refuses it.
@@ -110,6 +117,7 @@ impl NodeClient {
         {
             kept = is_still_open(&mut socket, own)?.then_some(socket);
         }
+        let is_new = kept.is_none();
         let mut socket = match kept {
             Some(socket) => socket,
             None => match Box::pin(self.open_socket(own, copy(http))).await? {
@@ -118,9 +126,11 @@ impl NodeClient {
             },
         };
         if let Some(message) = message {
-            let message = Message::text(String::from_utf8_lossy(message).into_owned());
-            let sent = socket.send(message).await;
-            sent.map_err(|error| RequestError::Disconnected(in_one_line(&error)))?;
+            if is_new && !own.has_filter() {
+                refuse_greeting(&mut socket).await?;
+            }
+            let text = String::from_utf8_lossy(message).into_owned();
+            send(&mut socket, Message::text(text)).await?;
         } else if !own.has_filter() && (own.is_bare_probe || matches!(route.resend, Resend::AsLoad))
         {
             drop(Socket::close(&mut socket, None).await);
@@ -128,7 +138,7 @@ impl NodeClient {
         }
         let reply = loop {
             let message = next_message(&mut socket).await;
-            let received = answer_of(&message.map_err(RequestError::Disconnected)?);
+            let received = answer_of(&message.map_err(|end| RequestError::Disconnected(end.text))?);
             if !own.has_filter() {
                 break received;
             }
@@ -145,22 +155,57 @@ impl NodeClient {
     }
 }
 
-/// The content of the next message. The error says how the socket has ended.
-pub(super) async fn next_message<E: std::error::Error + 'static>(
-    socket: &mut (impl futures::Stream<Item = Result<Message, E>> + Unpin),
-) -> Result<Bytes, String> {
-    while let Some(message) = socket.next().await {
-        match message.map_err(|error| in_one_line(&error))? {
-            message @ (Message::Text(_) | Message::Binary(_)) => return Ok(message.into_data()),
-            Message::Close(Some(frame)) => {
-                let reason = format!("{} {}", frame.code, frame.reason);
-                return Err(format!("the node has closed it with {}", reason.trim_end()));
-            }
-            Message::Close(None) => break,
-            Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => {}
+/// The content of the next message.
+pub(super) async fn next_message(
+    socket: &mut (impl Stream<Item = tungstenite::Result<Message>> + Unpin),
+) -> Result<Bytes, End> {
+    loop {
+        if let Some(content) = next_frame(socket).await? {
+            return Ok(content);
         }
     }
-    Err("the node has closed it".to_owned())
+}
+
+/// The same, but `None` for a pong.
+async fn next_frame(
+    socket: &mut (impl Stream<Item = tungstenite::Result<Message>> + Unpin),
+) -> Result<Option<Bytes>, End> {
+    let (code, text) = loop {
+        match socket.next().await {
+            Some(Ok(message @ (Message::Text(_) | Message::Binary(_)))) => {
+                return Ok(Some(message.into_data()));
+            }
+            Some(Ok(Message::Pong(_))) => return Ok(None),
+            Some(Ok(Message::Ping(_) | Message::Frame(_))) => {}
+            Some(Ok(Message::Close(Some(frame)))) => {
+                let text = format!(
+                    "the node has closed it with {} {}",
+                    frame.code, frame.reason
+                );
+                break (Some(frame.code.into()), text.trim_end().to_owned());
+            }
+            Some(Ok(Message::Close(None))) | None => {
+                break (None, "the node has closed it".to_owned());
+            }
+            Some(Err(error)) => break (None, in_one_line(&error)),
+        }
+    };
+    Err(End { code, text })
+}
+
+async fn send(socket: &mut Socket, message: Message) -> Result<(), RequestError> {
+    let sent = socket.send(message).await;
+    sent.map_err(|error| RequestError::Disconnected(in_one_line(&error)))
+}
+
+/// Refuses a node that speaks first, since each reply would then be taken for that to the next request. A greeting comes before a pong.
+async fn refuse_greeting(socket: &mut Socket) -> Result<(), RequestError> {
+    send(socket, Message::Ping(Bytes::new())).await?;
+    match next_frame(socket).await {
+        Ok(None) => Ok(()),
+        Ok(Some(_)) => Err(RequestError::Unasked),
+        Err(end) => Err(RequestError::Disconnected(end.text)),
+    }
 }
 
 /// Drops the messages that have come since the last reply. Without a filter, any of those could be taken for a reply.

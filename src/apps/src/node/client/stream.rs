@@ -126,7 +126,7 @@ impl StreamUse {
                     // A server may send no head before it has these.
                     Rendered::Http(http) if own.protocol == Protocol::Grpc => {
                         let first = greeting.take().into_iter().chain(self.message.take());
-                        method::open(client, own, &http, first.collect()).await
+                        method::open(client, &http, first.collect()).await
                     }
                     rendered => connection::open(client, own, rendered).await,
                 }

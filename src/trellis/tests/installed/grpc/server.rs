@@ -50,17 +50,23 @@ async fn respond(
     let user = request.headers().get("user").cloned();
     let messages = request.into_body();
     let mut trailers = HeaderMap::new();
-    Status::ok("").add_header(&mut trailers).unwrap();
-    let ok = ready(Some(Ok(trailers)));
+    let fails = path.ends_with("/Lose") || path.ends_with("/Drop");
+    let status = if fails {
+        Status::data_loss("gone")
+    } else {
+        Status::ok("")
+    };
+    status.add_header(&mut trailers).unwrap();
+    let end = ready(Some(Ok(trailers)));
     let body = match path.trim_start_matches("/test.Echo/") {
-        "Say" | "List" | "Chat" => Body::new(messages.with_trailers(ok)),
+        "Say" | "List" | "Chat" | "Lose" | "Drop" => Body::new(messages.with_trailers(end)),
         "Cut" => Body::new(messages),
         "Follow" => Body::new(messages.with_trailers(pending())),
         "Last" => {
             let all: Vec<_> = messages.into_data_stream().try_collect().await.unwrap();
             let last = all.into_iter().rfind(|it| !it.is_empty()).unwrap();
             let last = Full::new(last).map_err(|never| match never {});
-            Body::new(last.with_trailers(ok))
+            Body::new(last.with_trailers(end))
         }
         "Fail" | "Refuse" => return Ok(Status::not_found("no such order").into_http()),
         _ => return Ok(Status::unimplemented("").into_http()),

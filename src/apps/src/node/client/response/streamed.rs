@@ -1,7 +1,9 @@
 //! A response that is a stream: its last messages, and what its messages so far can prove.
 
 use reqwest::{StatusCode, header::HeaderMap};
-use trellis_requests::{Condition, DONE_WITHIN, Extent, Received, RequestError, events, streams};
+use trellis_requests::{
+    Condition, DONE_WITHIN, Extent, Protocol, Received, RequestError, events, streams,
+};
 
 use super::{Response, searched_in_body};
 
@@ -12,6 +14,23 @@ const INTERRUPTED: &str = "its node is paused, or has been down since the stream
 const CUT_STREAM: &str = "the stream of events was cut off, so later events may be missing";
 
 impl Response {
+    /// Its status, or that with which the node has ended its stream.
+    pub fn status(&self) -> i32 {
+        self.received.last_status.unwrap_or(self.answer.status)
+    }
+
+    /// Whether the node has ended its stream with a status.
+    pub fn has_last_status(&self) -> bool {
+        self.received.last_status.is_some()
+    }
+
+    /// Why its status is unknown, if it is that of a gRPC call that the node has not ended.
+    pub fn doubt_of_status(&self) -> Option<String> {
+        let is_pending =
+            self.is_list() && !self.has_last_status() && self.request.speaks(Protocol::Grpc);
+        is_pending.then(|| "a gRPC call has no status until its node ends it".to_owned())
+    }
+
     /// Whether it is the list of the messages of a stream.
     pub fn is_list(&self) -> bool {
         self.received.is_list

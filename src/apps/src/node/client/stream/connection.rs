@@ -3,7 +3,7 @@
 use std::{convert::Infallible, future::pending, process::Stdio, time::Duration};
 
 use futures::{FutureExt as _, SinkExt as _, StreamExt as _};
-use node_http::{EventStream, Splitter};
+use node_http::{EventStream, LastWord, Splitter};
 use readable::in_one_line;
 use reqwest::{StatusCode, header::HeaderMap};
 use tokio::{
@@ -130,7 +130,9 @@ impl Connection {
             _ = closed => {}
         }
         match &mut self {
-            Self::Socket(socket) => drop(timeout(CLOSE_WITHIN, Socket::close(socket, None)).await),
+            Self::Socket(socket) => {
+                drop(timeout(CLOSE_WITHIN, close_socket(socket, collector)).await)
+            }
             Self::Method(call) => return call.close(collector).await.err(),
             Self::Command { .. } | Self::Body(_) => {}
         }
@@ -188,7 +190,11 @@ async fn follow_socket(
     let (mut sink, mut source) = socket.split();
     let read = async {
         loop {
-            let message = next_message(&mut source).await?;
+            let message = next_message(&mut source).await.map_err(|end| {
+                end.code
+                    .inspect(|code| collector.end_with((*code).into(), None));
+                end.text
+            })?;
             collector.add(String::from_utf8_lossy(&message).into())?;
         }
     };
@@ -206,6 +212,15 @@ async fn follow_socket(
     }
 }
 
+/// The messages up to the node's own close were sent while the socket was open.
+async fn close_socket(socket: &mut Socket, collector: &mut Collector<'_>) -> Ended<()> {
+    drop(Socket::close(socket, None).await);
+    while let Ok(message) = next_message(socket).await {
+        collector.add(String::from_utf8_lossy(&message).into())?;
+    }
+    Ok(())
+}
+
 async fn follow_body(response: &mut reqwest::Response, collector: &mut Collector<'_>) -> Ended {
     let broken = |error: reqwest::Error| in_one_line(&error.without_url());
     while let Some(chunk) = response.chunk().await.map_err(broken)? {
@@ -218,6 +233,12 @@ async fn follow_body(response: &mut reqwest::Response, collector: &mut Collector
 impl Collector<'_> {
     pub(super) fn add(&mut self, message: String) -> Ended<()> {
         self.keep(message.len(), |stream| stream.add(message))
+    }
+
+    pub(super) fn end_with(&mut self, status: i32, result: Option<String>) {
+        let word = LastWord { status, result };
+        self.stream
+            .send_modify(|it| it.as_mut().expect("it has begun").last_word = Some(word));
     }
 
     fn add_bytes(&mut self, bytes: &[u8]) -> Ended<()> {

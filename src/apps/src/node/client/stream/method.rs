@@ -12,7 +12,7 @@ use reqwest::{StatusCode, header::HeaderMap};
 use tokio::sync::mpsc;
 use trellis_clock::timeout;
 use trellis_requests::{
-    Received, Request, RequestError,
+    Received, RequestError,
     grpc::{Method, Part},
     streams::Input,
 };
@@ -37,7 +37,6 @@ pub(in crate::node::client) struct OpenCall {
 /// Begins the call with these `messages`. If the method takes only one, that is the last of them.
 pub(super) async fn open(
     client: &NodeClient,
-    own: &Request,
     http: &reqwest::Request,
     messages: Vec<String>,
 ) -> Result<Opening, RequestError> {
@@ -62,9 +61,6 @@ pub(super) async fn open(
     if let Some(Part::Head(metadata)) = &mut first {
         headers = std::mem::take(metadata);
         first = None;
-    }
-    while own.expected.is_some_and(|it| it != 0) && matches!(first, None | Some(Part::Head(_))) {
-        first = parts.next().await;
     }
     match first {
         Some(Part::End(Ok(end))) if !end.answer.is_success => Ok(Opening::Refused(end)),
@@ -103,7 +99,7 @@ impl OpenCall {
             pending().await
         };
         tokio::select! {
-            end = read(&mut self.parts, collector) => Err(ended_with(&*end?)),
+            end = read(&mut self.parts, &*self.method, collector) => Err(ended_with(&*end?)),
             never = write => Ok(never),
         }
     }
@@ -114,7 +110,11 @@ impl OpenCall {
             return Ok(());
         }
         self.output = None;
-        let end = timeout(RESULT_WITHIN, read(&mut self.parts, collector)).await;
+        let end = timeout(
+            RESULT_WITHIN,
+            read(&mut self.parts, &*self.method, collector),
+        )
+        .await;
         let end = end.map_err(|_| RequestError::TimedOut(RESULT_WITHIN).to_string())??;
         if end.answer.is_success {
             return Ok(());
@@ -126,17 +126,29 @@ impl OpenCall {
 /// Collects the messages up to the status.
 async fn read(
     parts: &mut BoxStream<'static, Part>,
+    method: &dyn Method,
     collector: &mut Collector<'_>,
 ) -> Ended<Box<Received>> {
+    let mut only = None;
     loop {
         match parts.next().await.expect("the last part is the end") {
             Part::Head(_) => {}
-            Part::Message(json) => collector.add(json)?,
-            Part::End(end) => return end.map_err(|error| in_one_line(&error)),
+            Part::Message(json) if method.gives_stream() => collector.add(json)?,
+            Part::Message(json) => only = Some(json),
+            Part::End(end) => {
+                let end = end.map_err(|error| in_one_line(&error))?;
+                let error = (!end.answer.is_success).then(|| end.answer.text.clone());
+                collector.end_with(end.answer.status, error.or(only));
+                return Ok(end);
+            }
         }
     }
 }
 
 fn ended_with(end: &Received) -> String {
+    if end.answer.is_success {
+        return "the node has ended it with OK; if it should end, send it `expecting OK`"
+            .to_owned();
+    }
     format!("the node has ended it with {}", end.answer.without_advice())
 }
