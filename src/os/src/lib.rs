@@ -24,7 +24,7 @@ use std::{env, sync::LazyLock};
 #[cfg(target_os = "linux")]
 pub use mounts::{OwnMounts, substitute};
 pub use open_files::is_being_written;
-pub use orphans::{adopt_orphans, children, reap};
+pub use orphans::{adopt_orphans, children, descendants, reap};
 pub use remove::remove_all;
 pub use replace::replace_file;
 pub use signals::on_signals;

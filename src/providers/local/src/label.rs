@@ -77,6 +77,16 @@ impl Label {
         flag | ((hash ^ (hash >> 32)) % flag)
     }
 
+    /// Whether it is the label of a whole run, whose harness may be gone.
+    pub(crate) fn is_of_run(&self) -> bool {
+        self.cluster.is_none()
+    }
+
+    /// Whether `limit` is the mark of any node.
+    pub(crate) fn is_mark(limit: u64) -> bool {
+        limit & MARK_FLAG != 0
+    }
+
     pub(crate) fn has_mark(&self, mark: u64) -> bool {
         match self.cluster {
             Some(_) => self.marks.contains(&mark),

@@ -38,8 +38,12 @@ pub(crate) fn foreign(ports: &[TcpPort], leader: Pid, label: &Label) -> Option<F
         if keys.is_empty() && !(port.was_taken && has_listener(port.address)) {
             return None;
         }
-        let members = members(leader, label).ok()?;
+        if members(leader, label).ok()?.iter().any(listens) {
+            return None;
+        }
         let all = processes::table().all().ok()?;
+        // Again, since the node may have started a process meanwhile.
+        let members = members(leader, label).ok()?;
         if members.iter().any(listens) {
             return None;
         }

@@ -19,6 +19,11 @@ pub(crate) trait Table {
 
     fn all(&self) -> io::Result<Vec<Pid>>;
 
+    /// Some processes, among which are all of the node that `leader` runs.
+    fn around(&self, _leader: Pid) -> io::Result<Vec<Pid>> {
+        self.all()
+    }
+
     /// The running processes with `label`.
     fn labelled(&self, label: &Label) -> io::Result<Vec<Member>>;
 
@@ -102,7 +107,7 @@ pub(crate) fn self_and_ancestors() -> Vec<Pid> {
 
 /// The running processes of a group.
 pub(crate) fn group(leader: Pid) -> Vec<Pid> {
-    let mut processes = table().all().unwrap_or_default();
+    let mut processes = table().around(leader).unwrap_or_default();
     processes
         .retain(|pid| group_of(*pid) == Some(leader) && table().is_alive(*pid).unwrap_or(false));
     processes

@@ -1,6 +1,9 @@
 //! Processes that end from outside, and those that commands start.
 
-use std::fs;
+use std::{
+    fs,
+    process::{Command, Stdio},
+};
 
 use test_support::trellis_command::is_alive;
 
@@ -71,4 +74,43 @@ fn the_orphans_of_a_node_are_adopted_and_leave_no_zombie() {
         And I restart NODE_1
         Then NODE_1 is running";
     assert_steps(&trellis, steps, 0, &[]);
+}
+
+#[test]
+fn a_run_ends_all_descendants_of_its_nodes_and_looks_at_no_other_process() {
+    if std::env::var_os("TRELLIS_PORTABLE").is_some() {
+        return;
+    }
+    let trellis = with_file(&SLEEPER.replace(
+        "echo up",
+        "sh {{ app.dir }}/start.sh {{ app.dir }}; echo up",
+    ));
+    // Two daemons without group or environment: an orphan, and its child.
+    trellis.write(
+        "apps/start.sh",
+        r#"cd "$1"; env | grep ^TRELLIS_ >label
+        echo $(setsid env -i /bin/sh -c 'sleep 1000 >&- & echo $$ $!; exec >&-; wait' &) >new; mv new pids"#,
+    );
+    trellis.write_scenario(
+        r#"Given a cluster of 1 node
+        When I run "sh -c 'until test -e go; do sleep 0.05; done'" on NODE_1"#,
+    );
+    let run = trellis.start(&["test"]);
+    eventually("the daemons", || trellis.path("apps/pids").exists());
+    let read = |file| fs::read_to_string(trellis.path(file)).unwrap();
+    let pids = read("apps/pids");
+    let alive = || pids.split_whitespace().filter(|pid| is_alive(pid)).count();
+    assert_eq!(alive(), 2);
+    // A scan of all processes would take this one for a process of the node.
+    let label = read("apps/label");
+    let mut outsider = Command::new("cat")
+        .envs(label.lines().filter_map(|it| it.split_once('=')))
+        .stdin(Stdio::piped())
+        .spawn()
+        .unwrap();
+    trellis.write("go", "");
+    let (code, printed) = run.wait();
+    assert_eq!((code, alive()), (Some(0), 0), "{printed}");
+    // It ends by itself when its input is closed.
+    assert!(outsider.wait().unwrap().success());
 }

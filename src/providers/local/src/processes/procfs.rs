@@ -2,6 +2,8 @@
 //!
 //! The mark of a process is its soft limit of file locks (`RLIMIT_LOCKS`). Linux has not enforced that limit since 2.4.25, keeps it across `fork`, `exec` and `setsid`, and shows it to every user.
 //! A process is not found if it has left its group, changed its environment and reset that limit.
+//!
+//! The harness adopts orphans, so the processes of its clusters are among its descendants. Only the label of a whole run needs a scan of all processes.
 
 use std::{
     fs, io,
@@ -19,7 +21,7 @@ use rustix::{
     },
 };
 use tokio::process::Child;
-use trellis_os::{Tether, adopt_orphans, children};
+use trellis_os::{Tether, adopt_orphans, children, descendants};
 
 use super::{Handle, Member, Table};
 use crate::label::Label;
@@ -75,9 +77,18 @@ impl Table for Procfs {
             .collect())
     }
 
+    fn around(&self, leader: Pid) -> io::Result<Vec<Pid>> {
+        let own = mark_of(leader);
+        let may_belong = |child| own.zip(mark_of(child)).is_none_or(|(own, its)| own == its);
+        descendants(may_belong).map_or_else(|| self.all(), Ok)
+    }
+
     fn labelled(&self, label: &Label) -> io::Result<Vec<Member>> {
+        let may_belong =
+            |child| mark_of(child).is_none() || has_label(child, label).unwrap_or(true);
+        let own = (!label.is_of_run()).then(|| descendants(may_belong));
         let mut found = Vec::new();
-        for pid in self.all()? {
+        for pid in own.flatten().map_or_else(|| self.all(), Ok)? {
             // The id may have been reused before the descriptor was opened.
             if has_label(pid, label)?
                 && let Some(member) = self.open(pid)?
@@ -168,6 +179,11 @@ impl Handle for OwnedFd {
 fn has_label(pid: Pid, label: &Label) -> io::Result<bool> {
     let is_marked = lock_limit(pid)?.is_some_and(|mark| label.has_mark(mark));
     Ok(is_marked || label.matches(&read(pid, "environ")?))
+}
+
+/// The mark of the node to which a process belongs, if that is known.
+fn mark_of(pid: Pid) -> Option<u64> {
+    lock_limit(pid).ok()?.filter(|it| Label::is_mark(*it))
 }
 
 /// The soft limit of file locks of a process; `None` without a limit, or for an ended process.
