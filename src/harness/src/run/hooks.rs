@@ -124,7 +124,7 @@ impl Context {
         };
         report.mask_quoted();
         if let Some(situation) = &evidence.situation {
-            report.error = situation.inserted_in(&report.error);
+            report.error = situation.appended_to(&report.error);
         }
         report
             .error

@@ -1,4 +1,4 @@
-//! The two lines below the headline of a failure: its faults and who leads, and the nodes with the suspect.
+//! The two lines below the error of a failure: its faults and who leads, and the nodes with the suspect.
 
 use std::collections::BTreeSet;
 
@@ -85,16 +85,16 @@ impl Situation {
         self
     }
 
-    /// `error` with its lines after the first one.
-    pub(super) fn inserted_in(&self, error: &str) -> String {
-        let (headline, details) = error.split_at(error.find('\n').unwrap_or(error.len()));
-        let circumstances = self.finding.circumstances();
-        // The error of a checker has that line already, unless a crash comes before it.
-        let (faults, details) = match details.strip_prefix(&format!("\n{circumstances}")) {
-            Some(details) => (circumstances, details),
-            None => (self.faults_and_leader(), details),
+    /// `error`, followed by its lines.
+    pub(super) fn appended_to(&self, error: &str) -> String {
+        let mut lines = error.lines();
+        let suspects = self.suspects(lines.next().unwrap_or_default());
+        // The error of a checker names the faults itself, unless a crash comes before it.
+        let faults = if lines.next() == Some(&self.finding.circumstances()) {
+            String::new()
+        } else {
+            format!("\n{}", self.faults_and_leader())
         };
-        let suspects = self.suspects(headline);
         let mut nodes: Vec<_> = self.nodes.iter().collect();
         nodes.sort_by_key(|(name, _)| !suspects.contains(name));
         let states = nodes.into_iter().map(|(name, state)| {
@@ -106,7 +106,7 @@ impl Situation {
             format!("{name} {state}{mark}")
         });
         let nodes = abridged(states, ", ", NAMED_MAX);
-        format!("{headline}\n{faults}\n{nodes}{details}")
+        format!("{}{faults}\n{nodes}", error.trim_end_matches('\n'))
     }
 
     fn faults_and_leader(&self) -> String {

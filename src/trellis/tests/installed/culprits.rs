@@ -1,4 +1,4 @@
-//! Ten planted failures: the first five lines of each report must name the culprit.
+//! Ten planted failures: the error of each report must name the culprit.
 
 use test_support::{
     machine::{has, has_namespaces},
@@ -10,7 +10,7 @@ use super::{SLEEPER, trellis, with_file};
 const STORE: &str =
     "Given the application is \"openraft-kv\"\nAnd a cluster of 3 nodes\nAnd I write 1 key\n";
 
-/// The first five lines of the failure of `steps`, which must have all `parts`.
+/// The title and the error of the failure of `steps`, which must have all `parts`.
 #[track_caller]
 fn head(trellis: &TrellisCommand, steps: &str, parts: &[&str]) -> String {
     trellis.write_scenario(steps);
@@ -20,7 +20,8 @@ fn head(trellis: &TrellisCommand, steps: &str, parts: &[&str]) -> String {
         .out
         .lines()
         .skip_while(|it| !it.starts_with("FAILED"));
-    let head = lines.take(5).collect::<Vec<_>>().join("\n");
+    let head = lines.take_while(|it| !it.starts_with("  | kind: "));
+    let head = head.collect::<Vec<_>>().join("\n");
     println!("{head}");
     assert!(
         parts.iter().all(|it| head.contains(it)),
@@ -92,6 +93,21 @@ fn a_crash_and_a_wrong_configuration() {
         "Given a cluster of 1 node",
         &["NODE_1", "unknown option peers"],
     );
+}
+
+#[test]
+fn an_error_of_several_lines_comes_whole_before_the_nodes() {
+    let steps = "Given a cluster of 2 nodes\nThen every node has index = 3 within 1 second";
+    let file = format!("{SLEEPER}watch.index = 'run echo {{{{ node.index }}}}'");
+    let head = head(&with_file(&file), steps, &[]);
+    let parts = [
+        "last seen",
+        "NODE_2: index is 2",
+        "no active fault",
+        "NODE_1 running",
+    ];
+    let places = parts.map(|it| head.find(it).expect(&head));
+    assert!(places.is_sorted(), "{head}");
 }
 
 #[test]

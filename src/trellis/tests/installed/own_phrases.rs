@@ -140,7 +140,7 @@ fn a_failure_and_the_reports_show_the_phrase_and_its_step() {
     let (_, message) = junit.split_once("<failure message=\"").unwrap();
     let (message, _) = message.split_once('"').unwrap();
     assert!(
-        message.contains("| no active fault | NODE_1 running |"),
+        message.contains("` | no active fault | NODE_1 running"),
         "{message}"
     );
 }
