@@ -155,7 +155,8 @@ fn measure(meter: &Meter, event: &Event, mut attributes: Vec<KeyValue>) {
                 .add(1, &attributes);
         }
         Event::Observed(fact) if fact.kind == "requests" => {
-            for (name, value) in fact.value.as_object().into_iter().flatten() {
+            let fields = fact.value.as_object().into_iter().flatten();
+            for (name, value) in fields.filter(|(name, _)| *name != "attempt_us") {
                 let gauge = meter.u64_gauge(format!("trellis.requests.{name}")).build();
                 gauge.record(value.as_u64().unwrap_or_default(), &attributes);
             }

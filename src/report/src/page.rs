@@ -21,6 +21,9 @@ use crate::{
     results::{FeatureResult, RunResults, ScenarioResult, ScenarioStatus},
 };
 
+/// The number of lines of an error that the table shows below the first.
+const FURTHER_LINES_MAX: usize = 3;
+
 /// The page up to its data.
 const BEFORE_DATA: &str = concat!(
     include_str!("page/web/page.html"),
@@ -93,10 +96,12 @@ struct PageScenario {
     tags: Vec<String>,
     status: Verdict,
     duration_us: u64,
-    /// Why it did not pass, in one line.
+    /// Why it did not pass, in a few lines.
     reason: String,
     /// The number of the attempt that decides its status.
     deciding: Option<usize>,
+    /// The number of the attempt that has that reason.
+    explaining: Option<usize>,
     attempts: Vec<PageAttempt>,
 }
 
@@ -132,8 +137,6 @@ struct Record {
     page: Page,
     results: RunResults,
     attempts: HashMap<Attempt, PageAttempt>,
-    /// The numbers of the attempts of each scenario in the order of their ends, which is that of `results`.
-    ended: HashMap<String, Vec<usize>>,
 }
 
 impl Record {
@@ -142,15 +145,16 @@ impl Record {
         match (&recorded.event, &recorded.attempt) {
             (Event::RunStarted { backend, .. }, _) => self.page.backend.clone_from(backend),
             (Event::RunFinished { interrupted }, _) => self.page.interrupted = Some(*interrupted),
-            (Event::Observed(_), _) => return,
             (event, Some(attempt)) => {
                 let shown = self.attempts.entry(attempt.clone()).or_default();
                 shown.apply(recorded.at_us, event);
-                if !matches!(event, Event::AttemptFinished { .. }) {
+                // The results need none of these, and a copy of each would be slow.
+                if matches!(
+                    event,
+                    Event::Observed(_) | Event::Cluster(_) | Event::StepFinished(_)
+                ) {
                     return;
                 }
-                let ended = self.ended.entry(attempt.scenario.clone()).or_default();
-                ended.push(attempt.attempt);
             }
             _ => {}
         }
@@ -168,9 +172,8 @@ impl Record {
         for feature in &self.results.features {
             for result in &feature.scenarios {
                 let id = result.selected.id();
-                let ended = self.ended.remove(&id).unwrap_or_default();
                 let attempts = attempts.remove(&id).unwrap_or_default();
-                scenarios.push(PageScenario::new(feature, result, &ended, attempts));
+                scenarios.push(PageScenario::new(feature, result, attempts));
             }
         }
         scenarios.sort_by_key(|scenario| scenario.status);
@@ -198,7 +201,6 @@ impl PageScenario {
     fn new(
         feature: &FeatureResult,
         result: &ScenarioResult,
-        ended: &[usize],
         mut attempts: Vec<PageAttempt>,
     ) -> Self {
         attempts.sort_by_key(PageAttempt::number);
@@ -212,11 +214,8 @@ impl PageScenario {
         };
         let reason = match status {
             Verdict::NotRun | Verdict::Skipped => Some(result.skip_reason()),
-            _ => explaining.and_then(|it| it.reason.message.lines().next()),
+            _ => explaining.map(|it| headline(&it.reason.message)),
         };
-        let mut numbered = result.attempts.iter().zip(ended);
-        let deciding = result.deciding();
-        let deciding = deciding.and_then(|it| numbered.find(|(other, _)| std::ptr::eq(*other, it)));
         Self {
             id: result.selected.id(),
             feature: feature.selected.name.clone(),
@@ -225,10 +224,20 @@ impl PageScenario {
             status,
             duration_us: result.duration_us(),
             reason: reason.unwrap_or_default().to_owned(),
-            deciding: deciding.map(|(_, number)| *number),
+            deciding: result.deciding().map(|it| it.number),
+            explaining: explaining.map(|it| it.number),
             attempts,
         }
     }
+}
+
+/// The first line of an error, with the indented lines that continue it, such as what was last seen.
+fn headline(error: &str) -> &str {
+    let mut lines = error.split_inclusive('\n');
+    let first = lines.next().unwrap_or_default();
+    let further = lines.take_while(|it| it.starts_with(' '));
+    let length: usize = further.take(FURTHER_LINES_MAX).map(str::len).sum();
+    error[..first.len() + length].trim_end()
 }
 
 #[cfg(test)]

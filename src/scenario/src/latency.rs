@@ -315,6 +315,16 @@ impl Latencies {
 }
 
 impl State {
+    /// Begins a new second, unless a running load records them. The rest of an earlier load would show up at the wrong time.
+    fn begin_recording(&mut self) {
+        if self.first_due.is_none() || self.recorded.elapsed() > RECORD_EVERY * 3 / 2 {
+            self.recorded = Instant::now();
+            self.recent = Measured::new();
+            self.recent_lateness = Lateness::default();
+            self.recent_slowest.clear();
+        }
+    }
+
     fn note_failure(&mut self, due: Instant, error: String) {
         self.first_failure.get_or_insert_with(|| FirstFailure {
             due,

@@ -8,9 +8,10 @@ use trellis_apps::{AppFile, FileApp, NodeClient, nodes_variable};
 use trellis_clock::timeout;
 use trellis_domain::{Impact, KindName, NodeName, Operation};
 use trellis_macros::async_trait;
+use trellis_report::ClusterEvent;
 use trellis_requests::{Condition, Variables};
 use trellis_runtime::{Cluster, OperationHook};
-use trellis_watch::{Awaited, Claim, Guard, Quantifier, WatchHost, Watcher};
+use trellis_watch::{Awaited, Change, Claim, Guard, Quantifier, WatchHost, Watcher};
 
 use crate::{StepError, StepResult};
 
@@ -66,6 +67,20 @@ impl WatchHost for Host {
 
     fn excuses(&self) -> BTreeMap<NodeName, String> {
         self.0.excuses()
+    }
+
+    fn keep_trace(&self, value: String, node: NodeName, changes: Vec<Change>) {
+        let aged = |(at, text): Change| {
+            (
+                at.elapsed().as_micros().try_into().unwrap_or(u64::MAX),
+                text,
+            )
+        };
+        self.0.journal().attach(ClusterEvent::Polled {
+            value,
+            node,
+            changes: changes.into_iter().map(aged).collect(),
+        });
     }
 }
 

@@ -20,6 +20,7 @@ use trellis_requests::{
 use self::streams::Followed;
 use crate::{
     quantifier::Quantifier,
+    trace::TRACED_CHARS_MAX,
     view::{Problem, Reading},
 };
 
@@ -32,7 +33,7 @@ const STREAM_READ_FOR: Duration = Duration::from_millis(50);
 /// What a wait expects of a response.
 pub struct Expectation {
     /// Without one, the response needs its expected status, and the filter of the request must confirm it.
-    condition: Option<Condition>,
+    pub(crate) condition: Option<Condition>,
     /// Whether nodes that fail the condition help to prove the claim, as with `exactly`. An error then proves nothing.
     needs_denials: bool,
     /// Whether it must hold for a period, so that the messages of an open stream are all of that period.
@@ -105,7 +106,7 @@ impl Expectation {
             .collect()
     }
 
-    /// Asks a node. The answer is a success if the response meets the expectation, and its text says what was seen.
+    /// Asks a node. The answer is a success if the response meets the expectation, its text says what was seen, and its value is that for a trace.
     pub(super) async fn poll(&self, client: &NodeClient, reading: &Reading) -> Outcome {
         let node = client.node().name();
         if let Some(outcome) = self.settled.lock().get(node) {
@@ -194,8 +195,9 @@ impl Expectation {
     }
 
     async fn answer_for(&self, response: &Response) -> Outcome {
+        let mut traced = json::Value::Null;
         let (is_success, text) = match &self.condition {
-            Some(condition) => self.test(condition, response).await?,
+            Some(condition) => self.test(condition, response, &mut traced).await?,
             None if let Some(doubt) = response.doubt_of_status() => unknown(doubt)?,
             None if self.is_about_status(&response.request) => {
                 let text = response.masked(&response.answer.text);
@@ -209,7 +211,7 @@ impl Expectation {
         Ok(Answer {
             status: response.answer.status,
             is_success,
-            value: is_success.into(),
+            value: traced,
             text,
         })
     }
@@ -240,7 +242,12 @@ impl Expectation {
         Ok((request.confirms(answer), seen))
     }
 
-    async fn test(&self, condition: &Condition, response: &Response) -> Tested {
+    async fn test(
+        &self,
+        condition: &Condition,
+        response: &Response,
+        traced: &mut json::Value,
+    ) -> Tested {
         let value = &condition.value;
         let section = Section::of(value);
         if section != Some(Section::Status) && !response.answer.has_good_status() {
@@ -256,6 +263,9 @@ impl Expectation {
         if section == Some(Section::Body) && (hides_error || !counts(condition, found, response)) {
             return self.failed(response);
         }
+        let shown =
+            found.map(|it| response.masked_part(value, &json::shown_up_to(it, TRACED_CHARS_MAX)));
+        *traced = json::Value::String(shown.unwrap_or_else(|| "missing".to_owned()));
         let seen = format!(
             "{value} is {}",
             response.shown_part(value, found, SHOWN_CHARS_MAX)

@@ -42,7 +42,7 @@ impl Guard {
         let feed = Following::new(sampler.subscribe(&mut claim));
         let (failed, failure) = watch::channel(None);
         let (checkpoints, requests) = mpsc::channel(CHECKPOINTS_MAX);
-        let task = Task::spawn(sampler.host(), format!("checking {text}"), async move {
+        let task = Task::spawn(&**sampler.host(), format!("checking {text}"), async move {
             let timelines = Timelines::new(&mut claim, begun);
             let invariant = Invariant::new(timelines, silence_max, begun);
             failed.send_replace(Some(monitor(invariant, feed, requests).await));

@@ -8,6 +8,8 @@ use futures::{
 };
 use trellis_domain::NodeName;
 
+use crate::trace::Change;
+
 /// What a [`Watcher`](super::Watcher) needs from a running cluster.
 pub trait WatchHost: Send + Sync + 'static {
     /// Runs `task` in the background.
@@ -15,6 +17,9 @@ pub trait WatchHost: Send + Sync + 'static {
 
     /// The nodes that may be silent now, each with the fault that explains it.
     fn excuses(&self) -> BTreeMap<NodeName, String>;
+
+    /// Keeps the `changes` of `value` on `node` during a wait that has failed.
+    fn keep_trace(&self, value: String, node: NodeName, changes: Vec<Change>);
 }
 
 /// A task of a host. Dropping it ends the task.

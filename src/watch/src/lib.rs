@@ -16,6 +16,7 @@ mod members;
 mod quantifier;
 mod sampler;
 mod timeline;
+mod trace;
 mod view;
 mod watcher;
 
@@ -28,5 +29,6 @@ pub use logs::{
 };
 pub use marks::Mark;
 pub use quantifier::Quantifier;
+pub use trace::{Change, Trace};
 pub use view::{Reading, ValuesView};
 pub use watcher::{Guard, Proof, SILENCE_MAX, Unmet, WatchHost, Watcher};

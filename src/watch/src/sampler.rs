@@ -87,8 +87,8 @@ impl Sampler {
         }))
     }
 
-    pub(super) fn host(&self) -> &dyn WatchHost {
-        &*self.0.host
+    pub(super) fn host(&self) -> &Arc<dyn WatchHost> {
+        &self.0.host
     }
 
     /// Begins to poll for `claim`, with a request to each of its nodes at once.
@@ -175,7 +175,7 @@ impl Sampler {
         Poller {
             client,
             ask_now,
-            _task: Task::spawn(self.host(), name, work),
+            _task: Task::spawn(&**self.host(), name, work),
         }
     }
 }

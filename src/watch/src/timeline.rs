@@ -8,6 +8,7 @@ use trellis_domain::{Evidence, NoEvidence, NodeName};
 use crate::{
     claim::{Claim, Finding, Reason, Truth},
     members::Presence,
+    trace::Trace,
     view::{NodeAnswers, Sample, ValuesView},
 };
 
@@ -21,6 +22,8 @@ pub(super) struct Timelines<'c> {
     claim: &'c mut Claim,
     begun: Instant,
     nodes: BTreeMap<NodeName, Timeline>,
+    /// Only a wait has one.
+    pub(super) trace: Option<Trace>,
 }
 
 /// The answers of one node.
@@ -52,6 +55,7 @@ impl<'c> Timelines<'c> {
             claim,
             begun,
             nodes: BTreeMap::new(),
+            trace: None,
         }
     }
 
@@ -82,6 +86,9 @@ impl<'c> Timelines<'c> {
             now
         };
         for (name, incarnation, presence) in members {
+            if let (Some(trace), Presence::Absent(_)) = (&mut self.trace, presence) {
+                trace.leave_out(name);
+            }
             if self.claim.concerns(name) {
                 let node = self.nodes.entry(name.clone());
                 node.or_insert_with(|| Timeline::new(start)).set_presence(
@@ -101,6 +108,13 @@ impl<'c> Timelines<'c> {
         };
         if !node.is_asked() || node.answers.incarnation != sample.incarnation {
             return;
+        }
+        if let Some(trace) = &mut self.trace {
+            let readings = self.claim.readings().iter();
+            for reading in readings.filter(|it| it.key == sample.key) {
+                let text = sample.answer.as_ref().ok().map(|it| reading.traced(it));
+                trace.add(&reading.traced_name(), &name, text);
+            }
         }
         node.answers.record(sample);
         if let Some((asked, answered)) = node.answers.oldest(self.claim.readings()) {
@@ -182,7 +196,7 @@ impl<'c> Timelines<'c> {
                 let _ = write!(text, "\n  {name}: {origin}");
             }
         }
-        text
+        text + &self.trace.as_ref().map_or_default(Trace::describe)
     }
 
     /// Overviews show only the first line of a failure. For a claim about responses, that line has the first node that fails it.

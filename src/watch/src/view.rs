@@ -9,7 +9,7 @@ use trellis_requests::{
     Answer, Request, ValueRef, Variables, cannot_have, is_shown, json, shortened,
 };
 
-use crate::expectation::Expectation;
+use crate::{expectation::Expectation, trace::TRACED_CHARS_MAX};
 
 /// How long a node may take to answer a poll, unless its file sets another limit.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(5);
@@ -95,6 +95,32 @@ impl Reading {
     pub(crate) fn is_tested(&self) -> bool {
         let expectation = self.expectation.as_ref();
         expectation.is_some_and(|it| !it.is_about_status(&self.request))
+    }
+
+    /// The name of its value in a trace.
+    pub(crate) fn traced_name(&self) -> String {
+        let condition = self
+            .expectation
+            .as_ref()
+            .and_then(|it| it.condition.as_ref());
+        match condition {
+            Some(condition) => format!("{} of {}", condition.value, self.label),
+            None => self.label.clone(),
+        }
+    }
+
+    /// Its value in `answer` for a trace, or else the status of that answer.
+    pub(crate) fn traced(&self, answer: &Answer) -> String {
+        let text = match &self.value {
+            Some(value) if answer.is_success => {
+                let found = value.find(&answer.value);
+                let found = found.map(|it| json::shown_up_to(&it, TRACED_CHARS_MAX));
+                Some(found.unwrap_or_else(|| "missing".to_owned()))
+            }
+            None if self.is_tested() => answer.value.as_str().map(str::to_owned),
+            _ => None,
+        };
+        text.unwrap_or_else(|| format!("status {}", answer.status))
     }
 
     fn cannot_read(&self, answer: &Answer) -> bool {

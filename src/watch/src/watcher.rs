@@ -21,6 +21,7 @@ use crate::{
     members::Membership,
     sampler::Feed,
     timeline::Timelines,
+    trace::Trace,
     view::{ANSWER_WITHIN, Problem, Reading, ValuesView},
 };
 pub use crate::{guard::Guard, host::WatchHost};
@@ -152,6 +153,7 @@ impl Watcher {
             claim,
             within.saturating_mul(CHECK_REQUESTS),
             "expected",
+            None,
             is_lost,
         )
         .await
@@ -167,7 +169,9 @@ impl Watcher {
     pub async fn prove_within(&self, claim: &mut Claim, within: Duration) -> Result<Proof, Unmet> {
         claim.let_commands_take(within);
         let waited = format!("waited {within:?} for", within = readable::rounded(within));
-        self.search(claim, within, &waited, |_, _, _| false).await
+        let trace = Some(Trace::new(self, within));
+        self.search(claim, within, &waited, trace, |_, _, _| false)
+            .await
     }
 
     /// Follows the nodes until the claim is true, `within` has passed, or it `is_lost`.
@@ -176,11 +180,13 @@ impl Watcher {
         claim: &mut Claim,
         within: Duration,
         failure: &str,
+        trace: Option<Trace>,
         mut is_lost: impl FnMut(&Timelines<'_>, &Following, Instant) -> bool,
     ) -> Result<Proof, Unmet> {
         let begun = Instant::now();
         let mut feed = Following::new(self.sampler.subscribe(claim));
         let mut timelines = Timelines::new(claim, begun);
+        timelines.trace = trace;
         let mut proof = Confirmation::of(Truth::True);
         let mut is_last_poll_due = timelines.claim().watch_every > POLL_EVERY;
         loop {
@@ -207,6 +213,9 @@ impl Watcher {
                         (VerdictKind::Environment, stalled.to_string()),
                         &timelines,
                     ));
+                }
+                if let Some(trace) = timelines.trace.take() {
+                    trace.discard();
                 }
                 let view = Arc::new(timelines.view());
                 return Ok(Proof { view, evidence });

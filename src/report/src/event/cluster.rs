@@ -134,6 +134,15 @@ pub enum ClusterEvent {
         /// How many microseconds before this event each has arrived, and its beginning.
         messages: Vec<(u64, String)>,
     },
+    /// The values that a node has had during a wait that has failed.
+    Polled {
+        /// Such as `/count`.
+        value: String,
+        /// The node.
+        node: NodeName,
+        /// How many microseconds before this event each was first seen, and its beginning; none while the node gave no usable answer.
+        changes: Vec<(u64, Option<String>)>,
+    },
     /// The log of a node is complete, and has a [`LogExcerpt`](crate::LogExcerpt).
     Log {
         /// The node.
@@ -208,6 +217,7 @@ impl fmt::Display for ClusterEvent {
             Self::StepBegan { step } => write!(f, "step {step} began"),
             Self::StepEnded { step } => write!(f, "step {step} ended"),
             Self::Exchange(exchange) => exchange.fmt(f),
+            Self::Polled { value, node, .. } => write!(f, "polled {value} on {node}"),
             Self::Log { node, file } => write!(f, "the log of {node} is {file}"),
             Self::Unknown => f.write_str("an event of a later version"),
         }

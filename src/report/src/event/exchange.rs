@@ -1,6 +1,6 @@
 //! A request or command of a step and its answer, as events record them.
 
-use std::{fmt, time::Duration};
+use std::{fmt, ops::Not, time::Duration};
 
 use serde::{Deserialize, Serialize};
 use trellis_domain::NodeName;
@@ -34,6 +34,21 @@ pub struct Exchange {
     /// The text of the answer; none without one, or if it may have a secret that cannot be masked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answer: Option<String>,
+    /// Whether the body is cut.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub is_body_cut: bool,
+    /// Whether the answer is cut.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub is_answer_cut: bool,
+    /// Whether the node is a stub, and the headers and the answer are those of the last such request that it has received.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub is_received: bool,
+    /// The number of messages so far, if it is a stream that stays open.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub messages: Option<usize>,
+    /// The number of the last step that has read `the answer`, if it has read this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read_in: Option<u64>,
 }
 
 impl Exchange {
@@ -55,6 +70,11 @@ impl Exchange {
             duration_us: u64::try_from(duration.as_micros()).unwrap_or(u64::MAX),
             status: None,
             answer: None,
+            is_body_cut: body.is_some_and(is_long),
+            is_answer_cut: false,
+            is_received: false,
+            messages: None,
+            read_in: None,
         }
     }
 
@@ -64,6 +84,7 @@ impl Exchange {
         Self {
             status: Some(status),
             answer: Some(shortened(answer)),
+            is_answer_cut: is_long(answer),
             ..self
         }
     }
@@ -77,6 +98,10 @@ impl fmt::Display for Exchange {
             None => write!(f, "{node} did not answer {request}"),
         }
     }
+}
+
+fn is_long(text: &str) -> bool {
+    text.chars().nth(CHARS_MAX).is_some()
 }
 
 /// Masking recognises the beginning of a secret by the mark after it.

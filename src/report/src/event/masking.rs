@@ -146,6 +146,11 @@ impl ClusterEvent {
                 duration_us: _,
                 status: _,
                 answer,
+                is_body_cut: _,
+                is_answer_cut: _,
+                is_received: _,
+                messages: _,
+                read_in: _,
             }) => [request]
                 .into_iter()
                 .chain(request_headers)
@@ -160,6 +165,14 @@ impl ClusterEvent {
             } => {
                 let texts = messages.iter_mut().map(|(_, text)| text);
                 texts.chain([stream]).for_each(mask);
+            }
+            Self::Polled {
+                value,
+                node: _,
+                changes,
+            } => {
+                let texts = changes.iter_mut().filter_map(|(_, text)| text.as_mut());
+                texts.chain([value]).for_each(mask);
             }
             // Only names of nodes and files, and numbers.
             Self::FaultInjected { fault: _ }

@@ -2,14 +2,16 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use serde::Serialize;
+use serde::{Deserialize as _, Serialize};
+use trellis_domain::VerdictKind;
 
 use super::{
     budget::{Budget, PageLog},
     observed::Observed,
 };
 use crate::{
-    AttemptHistory, ClusterEvent, Event, Exchange, FinishedStep, OperationRecord, Reason, Status,
+    AttemptHistory, ClusterEvent, Event, Exchange, Fact, FinishedStep, OperationRecord, Reason,
+    Status,
 };
 
 /// The number of events of an attempt after which only failures are shown.
@@ -22,12 +24,15 @@ pub(super) struct PageAttempt {
     from_us: u64,
     until_us: u64,
     reason: Option<Reason>,
+    kind: Option<VerdictKind>,
+    failure: Option<Failure>,
     steps: Vec<PageStep>,
     events: Vec<Mark>,
     events_left_out: usize,
     exchanges: Vec<Exchange>,
     exchanges_left_out: usize,
     streams: Vec<Stream>,
+    polled: Vec<Polled>,
     anomalies: Vec<Contradiction>,
     logs: Vec<PageLog>,
     #[serde(flatten)]
@@ -35,6 +40,29 @@ pub(super) struct PageAttempt {
     /// When each step began and ended, by its index. Logs of earlier releases do not say.
     #[serde(skip)]
     times: BTreeMap<usize, (u64, Option<u64>)>,
+    /// The events that fail an attempt unless a step allows them.
+    #[serde(skip)]
+    suspicious: Vec<(Failure, ClusterEvent)>,
+    /// Those of them that have failed it. Logs of earlier releases do not say.
+    #[serde(skip)]
+    incidents: Vec<ClusterEvent>,
+}
+
+/// Where an attempt has failed.
+#[derive(Clone, Copy, Serialize)]
+struct Failure {
+    at_us: u64,
+    /// The index of the step; after the last step that ran, it is a failure of the cleanup.
+    step: usize,
+}
+
+/// A value on one node during a wait that has failed.
+#[derive(Serialize)]
+struct Polled {
+    value: String,
+    node: String,
+    /// Each with its time. The last one is the end of the wait, and has no text.
+    changes: Vec<(u64, Option<String>)>,
 }
 
 #[derive(Serialize)]
@@ -89,6 +117,10 @@ impl PageAttempt {
             Event::StepFinished(step) => self.finish_step(at_us, step),
             Event::Cluster(event) => self.add(at_us, event),
             Event::AttemptFinished { reason, .. } => self.reason.clone_from(reason),
+            Event::AttemptFailed { kind } => self.kind = Some(*kind),
+            Event::Observed(fact) if fact.kind == Fact::INCIDENTS => {
+                self.incidents = Vec::deserialize(&fact.value).unwrap_or_default();
+            }
             _ => {}
         }
     }
@@ -98,14 +130,47 @@ impl PageAttempt {
         // The first step may begin before the start of the attempt is recorded.
         let first_us = self.times.get(&0).map(|(from_us, _)| *from_us);
         let from_us = self.from_us.min(first_us.unwrap_or(u64::MAX));
-        Self {
+        let mut attempt = Self {
             number: history.attempt.attempt,
             status: history.status,
             from_us,
             until_us: history.until_us,
             observed: Observed::new(history, from_us),
             ..self
+        };
+        let has_failed = matches!(attempt.status, Some(Status::Failed | Status::Interrupted));
+        if has_failed || attempt.kind.is_some() {
+            attempt.failure = Some(attempt.first_failure());
         }
+        attempt
+    }
+
+    /// The first of: an incident, the first operation of a finding, and the end of the step that failed.
+    fn first_failure(&self) -> Failure {
+        let has_failed =
+            |it: &PageStep| matches!(it.step.status, Status::Failed | Status::Interrupted);
+        let of_step = self.steps.iter().position(has_failed).map(|step| Failure {
+            at_us: self
+                .observed
+                .first_operation_us()
+                .unwrap_or(self.steps[step].to_us),
+            step,
+        });
+        let mut suspicious = self.suspicious.iter();
+        let incident = suspicious
+            .clone()
+            .find(|(_, it)| self.incidents.contains(it));
+        let known = incident
+            .map(|(failure, _)| *failure)
+            .into_iter()
+            .chain(of_step);
+        known
+            .min_by_key(|it| it.at_us)
+            .or(suspicious.next().map(|(failure, _)| *failure))
+            .unwrap_or(Failure {
+                at_us: self.until_us,
+                step: self.steps.len(),
+            })
     }
 
     /// Reads its logs, and drops the exchanges for which the page has no room.
@@ -137,6 +202,7 @@ impl PageAttempt {
     }
 
     fn add(&mut self, at_us: u64, event: &ClusterEvent) {
+        let step = self.current_step();
         match event {
             ClusterEvent::StepBegan { step } => {
                 self.times.insert(index_of(*step), (at_us, None));
@@ -159,6 +225,19 @@ impl PageAttempt {
                     messages: messages.iter().map(timed).collect(),
                 });
             }
+            ClusterEvent::Polled {
+                value,
+                node,
+                changes,
+            } => {
+                let changes = changes.iter().cloned().chain([(0, None)]);
+                let changes = changes.map(|(ago_us, text)| (at_us.saturating_sub(ago_us), text));
+                self.polled.push(Polled {
+                    value: value.clone(),
+                    node: node.to_string(),
+                    changes: changes.collect(),
+                });
+            }
             ClusterEvent::Log { node, file } => {
                 self.logs.extend(PageLog::new(node.to_string(), file));
             }
@@ -174,13 +253,20 @@ impl PageAttempt {
             _ if self.events.len() >= EVENTS_MAX && kind_of(event) != Kind::Failure => {
                 self.events_left_out += 1;
             }
-            _ => self.events.push(Mark {
-                at_us,
-                step: self.current_step(),
-                node: node_of(event),
-                kind: kind_of(event),
-                text: event.to_string(),
-            }),
+            _ => {
+                let kind = kind_of(event);
+                if kind == Kind::Failure {
+                    self.suspicious
+                        .push((Failure { at_us, step }, event.clone()));
+                }
+                self.events.push(Mark {
+                    at_us,
+                    step,
+                    node: node_of(event),
+                    kind,
+                    text: event.to_string(),
+                });
+            }
         }
     }
 

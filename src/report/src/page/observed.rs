@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize as _, Serialize};
+use serde_json::Value;
 
 use super::clients::{Period, periods};
 use crate::{AttemptHistory, FaultFact, Finding, Span};
@@ -10,8 +11,11 @@ use crate::{AttemptHistory, FaultFact, Finding, Span};
 /// The maximum number of points of one line in a chart.
 const POINTS_MAX: u64 = 1_000;
 
-/// A time and the value that was true from then on.
-type Point = (u64, f64);
+/// Each value of a load describes this time before its event.
+const WINDOW_US: u64 = 1_000_000;
+
+/// A time and the value that was true from then on; none where the line has a gap, or ends.
+type Point = (u64, Option<f64>);
 
 #[derive(Default, Serialize)]
 pub(super) struct Observed {
@@ -45,6 +49,12 @@ impl Observed {
         observed
     }
 
+    /// When the first of the operations began that contradict each other.
+    pub(super) fn first_operation_us(&self) -> Option<u64> {
+        let finding = self.finding.as_ref().filter(|it| !it.operations.is_empty());
+        finding.map(|it| self.origin_us + it.begin_us)
+    }
+
     /// Returns whether these values have times of their own. An application may use the same kinds for others.
     fn add_timed(&mut self, kind: &str, nodes: &BTreeMap<String, Vec<Span>>) -> bool {
         let spans = nodes.values().flatten();
@@ -72,7 +82,10 @@ impl Observed {
             }
             _ => return false,
         }
-        self.origin_us = origin_us;
+        // An event is recorded a little after its time was taken, so the earliest origin is the most exact.
+        if self.origin_us == 0 || origin_us < self.origin_us {
+            self.origin_us = origin_us;
+        }
         true
     }
 
@@ -95,14 +108,20 @@ impl Observed {
             if kind != "leader"
                 || spans
                     .iter()
-                    .any(|it| it.value.get(field) != Some(&serde_json::Value::Null))
+                    .any(|it| it.value.get(field) != Some(&Value::Null))
             {
                 let rows = self.states.entry(title).or_default();
                 rows.insert(node.to_owned(), texts(spans, field));
             }
             return;
         }
-        let keeps_peaks = matches!(kind, "requests" | "latency" | "sync");
+        let is_of_load = matches!(kind, "requests" | "latency");
+        let spans = if is_of_load {
+            windows(spans, gap_us)
+        } else {
+            spans
+        };
+        let keeps_peaks = is_of_load || kind == "sync";
         for (field, points) in numbers(&spans, gap_us, keeps_peaks) {
             let chart = self.charts.entry(format!("{kind} {field}")).or_default();
             chart.insert(node.to_owned(), points);
@@ -123,22 +142,53 @@ fn texts(spans: Vec<Span>, field: &str) -> Vec<Span> {
     texts
 }
 
-/// The numeric fields of the values over time, with at least `gap_us` between two points. A point has the last of its values, or the highest if it `keeps_peaks`.
+/// Moves the values of a load to the seconds that they describe, and adds null wherever no value follows.
+fn windows(spans: Vec<Span>, gap_us: u64) -> Vec<Span> {
+    // The events of a load that keeps running are a little more or less than a second apart.
+    let pause_us = gap_us.max(WINDOW_US * 3 / 2);
+    let mut windows = Vec::new();
+    for mut span in spans {
+        let end_us = span.from_us;
+        let is_last = span
+            .to_us
+            .is_none_or(|next_us| next_us.saturating_sub(end_us) > pause_us);
+        span.from_us = end_us.saturating_sub(WINDOW_US);
+        if let Some(fields) = span.value.as_object_mut() {
+            fields.remove("attempt_us");
+            // A second without answers has no latency.
+            if fields.get("answered") == Some(&0.into()) {
+                fields.extend(["p50_us", "p99_us"].map(|it| (it.to_owned(), Value::Null)));
+            }
+        }
+        windows.push(span);
+        windows.extend(is_last.then_some(Span {
+            from_us: end_us,
+            to_us: None,
+            value: Value::Null,
+        }));
+    }
+    windows
+}
+
+/// The numeric fields of the values over time. A line has a gap where its field is no number.
+///
+/// Two numbers are at least `gap_us` apart. A point has the last of its values, or the highest if it `keeps_peaks`.
 fn numbers(spans: &[Span], gap_us: u64, keeps_peaks: bool) -> BTreeMap<&str, Vec<Point>> {
     let mut lines: BTreeMap<&str, Vec<Point>> = BTreeMap::new();
     for span in spans {
         let fields = span.value.as_object().into_iter().flatten();
-        for (field, value) in fields.filter_map(|(field, value)| Some((field, value.as_f64()?))) {
-            let points = lines.entry(field).or_default();
-            match points.last_mut() {
-                Some(last) if span.from_us.saturating_sub(last.0) < gap_us => {
-                    last.1 = if keeps_peaks {
-                        last.1.max(value)
-                    } else {
-                        value
-                    };
+        for (field, _) in fields.filter(|(_, value)| value.is_number()) {
+            lines.entry(field).or_default();
+        }
+        for (field, points) in &mut lines {
+            match (points.last_mut(), span.value[*field].as_f64()) {
+                (Some((_, None)), None) => {}
+                (Some((at_us, Some(last))), Some(value))
+                    if span.from_us.saturating_sub(*at_us) < gap_us =>
+                {
+                    *last = if keeps_peaks { last.max(value) } else { value };
                 }
-                _ => points.push((span.from_us, value)),
+                (_, value) => points.push((span.from_us, value)),
             }
         }
     }

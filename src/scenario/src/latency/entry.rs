@@ -124,6 +124,7 @@ impl Latencies {
     pub(crate) fn pace(&self, per_second: u32) -> Pace {
         let mut state = self.state.lock();
         state.per_second += u64::from(per_second);
+        state.begin_recording();
         Pace {
             latencies: self.clone(),
             sender: state.lag.add_sender(),

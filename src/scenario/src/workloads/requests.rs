@@ -411,7 +411,8 @@ async fn assist(
                         let value = serde_json::json!({ "slowest_us": crate::latency::micros(latency) });
                         Fact::new("latency", Some(node.as_str()), value)
                     });
-                    journal.observe(|| of_nodes.chain([Fact::new("requests", None, recent)]).collect());
+                    // With its time, a second that equals the one before it is recorded too.
+                    journal.observe_timed(|| of_nodes.chain([Fact::new("requests", None, recent)]).collect());
                 }
             }
         }

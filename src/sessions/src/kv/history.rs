@@ -16,12 +16,14 @@ impl KvSession {
     pub async fn save_history(&self, path: PathBuf) {
         self.stop_clients().await;
         self.store.note_reach();
-        if !self.had_clients() && !self.store.recorder.has_anomaly() {
+        let needs_file = self.had_clients() || self.store.recorder.has_anomaly();
+        if !needs_file && !self.store.recorder.is_charted() {
             return;
         }
         let subject = format!("the history of the clients ({})", path.display());
         let recorder = self.store.recorder.clone();
-        let saved = tokio::task::spawn_blocking(move || recorder.save(&path)).await;
+        let save = move || recorder.save(needs_file.then_some(&path));
+        let saved = tokio::task::spawn_blocking(save).await;
         if let Err(error) = saved.unwrap_or_else(|panic| Err(panic.into())) {
             self.cluster()
                 .journal()

@@ -41,6 +41,8 @@ struct Inner {
     /// Each new leader, with the time at which it was seen.
     leaders: Mutex<Vec<(u64, String)>>,
     has_anomaly: AtomicBool,
+    /// Whether reports chart the history even without clients.
+    is_charted: AtomicBool,
 }
 
 /// An operation that was entered as unknown. If it is dropped, it stays so.
@@ -64,6 +66,7 @@ impl Recorder {
             rewound_us: AtomicU64::default(),
             leaders: Mutex::default(),
             has_anomaly: AtomicBool::default(),
+            is_charted: AtomicBool::default(),
         }));
         let leaders = recorder.clone().follow_leaders(replicas.clone());
         cluster
@@ -162,13 +165,37 @@ impl Recorder {
         });
     }
 
-    /// Writes the history to `path`, and its rate and latency to the event log. Blocks.
-    pub(super) fn save(&self, path: &Path) -> io::Result<()> {
+    /// Makes reports chart the history.
+    pub(super) fn chart(&self) {
+        self.0.is_charted.store(true, Ordering::Relaxed);
+    }
+
+    /// Gives reports the last writes of a wait that has failed, which began at `begin_us`.
+    pub(super) fn explain_wait(&self, begin_us: u64) {
+        self.chart();
+        let is_of_wait = |it: &Operation| {
+            !it.action.is_read() && it.end_us.is_none_or(|end_us| end_us >= begin_us)
+        };
+        let writes: Vec<_> = self.history().operations().filter(is_of_wait).collect();
+        // The deadline may have cut off the last one, which then has no response.
+        for write in &writes[writes.len().saturating_sub(2)..] {
+            let text = format!("one of the last writes: {write}");
+            self.0.journal.attach(ClusterEvent::Note { text });
+        }
+    }
+
+    pub(super) fn is_charted(&self) -> bool {
+        self.0.is_charted.load(Ordering::Relaxed)
+    }
+
+    /// Writes the rate and the latency of the history to the event log, and the history to `path`. Blocks.
+    pub(super) fn save(&self, path: Option<&Path>) -> io::Result<()> {
         for (node, interval) in self.history().intervals() {
             self.0
                 .journal
                 .observe_timed(|| vec![Fact::new("operations", Some(node), interval)]);
         }
+        let Some(path) = path else { return Ok(()) };
         let mut file = BufWriter::new(File::create(path)?);
         for line in self.history().masked_lines(readable::masked) {
             writeln!(file, "{line}")?;

@@ -154,12 +154,17 @@ impl KvSession {
             self.store.describe(&self.latest()) + &error.unwrap_or_default()
         };
         let began = Instant::now();
+        let begin_us = self.store.recorder.now_us();
         let acknowledged = self.acknowledgements();
         let failed = self.state.lock().failed_writes;
         let work = timeout(within, work);
         let waiter = &self.store.waiter;
         let done = waiter.watched(Needs::AnyNode, goal, within, seen, work);
-        done.await?.map_err(|_| {
+        let done = done.await;
+        if !matches!(done, Ok(Ok(()))) {
+            self.store.recorder.explain_wait(begin_us);
+        }
+        done?.map_err(|_| {
             // The writes of a broken driver say nothing about the nodes.
             let cause = self
                 .state
@@ -297,6 +302,7 @@ impl KvSession {
             return Err(StepError::mistake("a background writer is running already"));
         }
         state.writer = Some(Writer::start(self, overwrites));
+        self.store.recorder.chart();
         Ok(())
     }
 

@@ -1,4 +1,6 @@
 //! `run.html` in Chromium. These tests make the runs; the checks of the same names in `page/checks.cjs` drive their pages.
+//!
+//! `page/agreement.cjs` also compares each page with the event log of its run.
 
 use std::{fmt::Write as _, fs};
 
@@ -90,22 +92,112 @@ fn results_steps_and_logs_are_shown_and_text_stays_text() {
 }
 
 #[test]
-fn a_failed_wait_shows_its_last_response_and_the_quoted_line() {
+fn a_failed_wait_shows_its_last_response_and_the_text_that_it_polled() {
     if !has_browser() {
         return;
     }
     let trellis = with_file(&format!("{ECHO}needs.jobs = 'stub'"));
-    trellis.write("say.sh", "echo 'ERROR out of paper' >> \"$1/said\"");
     let steps = r#"Given a cluster of 1 node
         And JOBS responds to GET /job with 200:
           """
           {"state":"failed","id":12345678901234567890}
           """
-        When I run "sh say.sh {{ node.data }}" on NODE_1
-        Then NODE_1 logs "paper" within 30 seconds
-        And JOBS answers GET /job with /state = done within 2 seconds"#;
-    assert_steps(&trellis, steps, 1, &["ERROR out of paper"]);
+        Then JOBS answers GET /job with /state = done within 2 seconds"#;
+    assert_steps(&trellis, steps, 1, &["/state is"]);
     check(&trellis, LATEST, "wait");
+}
+
+/// A store whose second node logs nothing. It ends, or refuses writes, once a file says so.
+const MOODY: &str = r#"
+program = "sh"
+args = ["-c", "cd {{ node.data }}; [ {{ node.index }} = 2 ] || echo up; until [ -e end ]; do sleep 0.1; done; exit 7"]
+ready = ["run true"]
+needs.pay = "stub"
+watch.count = "run sh -c 'cd {{ node.data }}; echo >>polls; wc -l <polls'"
+client.write = { request = "run sh", body = "cd {{ node.data }}; [ ! -e refuse ] && echo '{{ value }}' >{{ key }}" }
+client.read = "run sh -c 'cat {{ node.data }}/{{ key }} 2>/dev/null; true'"
+"#;
+
+const FAILURES: &str = r#"Feature: Failures
+    Scenario: Rising
+      Given a cluster of 1 node
+      When I keep sending GET /a 20 times a second to PAY
+      And the cluster runs for 2500 ms
+      And I stop sending
+      Then every node has count >= 1000 within 3 seconds
+    @bug
+    Scenario: Known
+      Given a cluster of 1 node
+      Then NODE_1 logs "never" within 300 ms
+    Scenario: Stubbed
+      Given a cluster of 1 node
+      When I send POST /charges to PAY:
+        ```
+        {"amount": 4}
+        ```
+      Then PAY has received 2 or more requests for POST /charges within 1 second
+    Scenario: Lengthy
+      Given a cluster of 2 nodes
+      When I run "cat long.json" on NODE_1
+      Then the answer has /items/0 = "item 1"
+      And the answer has /items/1 = "item 1"
+    Scenario: Refusing
+      Given a cluster of 1 node
+      When I write 1 key
+      And I run "touch {{ node.data }}/refuse" on NODE_1
+      Then writes are accepted within 1 second
+    Scenario: Writing
+      Given a cluster of 1 node
+      When I keep writing
+      And the cluster runs for 1 second
+    Scenario: Crashing
+      Given a cluster of 1 node
+      When I run "touch {{ node.data }}/end" on NODE_1
+      And the cluster runs for 5 seconds
+    Scenario: Misspelt
+      Given a cluster of 1 node
+      Then PAY answers GET /a with /cuont > 1 within 1 second
+"#;
+
+#[test]
+fn each_failure_shows_its_kind_its_step_and_its_evidence() {
+    if !has_browser() {
+        return;
+    }
+    let trellis = with_file(MOODY);
+    trellis.write("trellis.toml", "[known_failures]\n'@bug' = 'ticket 412'");
+    let items: Vec<_> = (1..1_000).map(|it| format!("item {it}")).collect();
+    trellis.write("long.json", &json!({ "items": items }).to_string());
+    trellis.write("features/a.feature", FAILURES);
+    let printed = trellis.call(&["test", "--keep"]);
+    printed.assert(1, &["1 passed, 6 failed, 1 skipped (1 known failure)"]);
+    check(&trellis, LATEST, "failures");
+}
+
+#[test]
+fn the_messages_of_a_stream_are_on_the_time_axis_without_their_secrets() {
+    if !has_browser() {
+        return;
+    }
+    let feed = "requests.feed = { request = 'run cat', stream = true }";
+    let trellis = with_file(&format!("{SLEEPER}{feed}"));
+    trellis.write("token", "hunter22");
+    let steps = r#"Given a cluster of 1 node
+        When I run "cat token" on NODE_1
+        And I record / of the answer as secret "token"
+        And I send feed to NODE_1:
+          ```
+          {"token": "{{ token }}"}
+          ```
+        And the cluster runs for 500 ms
+        And I send feed to NODE_1:
+          ```
+          second
+          ```
+        Then NODE_1 answers feed with /1 = second within 30 seconds
+        And NODE_1 answers feed with /0/token = other within 1 second"#;
+    assert_steps(&trellis, steps, 1, &["/0/token is"]);
+    check(&trellis, LATEST, "stream");
 }
 
 #[test]

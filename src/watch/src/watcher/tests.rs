@@ -224,6 +224,8 @@ impl WatchHost for TestHost {
     fn excuses(&self) -> BTreeMap<NodeName, String> {
         self.excuses.lock().clone()
     }
+
+    fn keep_trace(&self, _: String, _: NodeName, _: Vec<crate::Change>) {}
 }
 
 #[tokio::test(start_paused = true)]

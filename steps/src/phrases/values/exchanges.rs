@@ -4,6 +4,7 @@
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use readable::is_distinct;
 use trellis_apps::{Call, NodeClient, Response, Sent};
 use trellis_clock::Instant;
@@ -36,6 +37,8 @@ struct Exchanges {
     journal: Option<Journal>,
     kept: VecDeque<Exchange>,
     dropped: usize,
+    /// The step that has got `the answer`, and the last step that has read it.
+    reading: Mutex<Option<(u64, u64)>>,
     streams: Arc<OpenStreams>,
     /// The number of the last step that records a secret.
     last_planned_secret: u64,
@@ -52,7 +55,12 @@ impl Exchanges {
 
 #[async_trait]
 impl Extension for Exchanges {
-    async fn release(self: Box<Self>) {
+    async fn release(mut self: Box<Self>) {
+        if let Some((got_in, read_in)) = *self.reading.get_mut()
+            && let Some(exchange) = self.kept.iter_mut().rfind(|it| it.step == got_in)
+        {
+            exchange.read_in = Some(read_in);
+        }
         let has_unknown_secret = self.has_unknown_secret();
         let Some(journal) = self.journal else { return };
         if self.dropped > 0 {
@@ -127,10 +135,37 @@ pub(super) fn keep_exchange(
     response: Option<&Response>,
 ) {
     keep_sent(world, call.client.node().name(), &call.sent, took, response);
+    if let Some(last) = world.extension_mut::<Exchanges>().kept.back_mut() {
+        last.messages = call.event_count().filter(|_| call.is_shared());
+    }
 }
 
-/// The same for a question that is no request of the user.
-pub(super) fn keep_sent(
+/// Keeps the last request for `like` that the stub `node` has received, as the answer of the current step.
+pub(super) fn keep_received(
+    world: &mut TrellisWorld,
+    node: &NodeName,
+    like: &str,
+    took: Duration,
+    request: Option<&Response>,
+) {
+    let sent = Sent {
+        line: like.to_owned(),
+        ..Sent::default()
+    };
+    keep_sent(world, node, &sent, took, request);
+    if let Some(last) = world.extension_mut::<Exchanges>().kept.back_mut() {
+        last.is_received = true;
+    }
+}
+
+/// Notes that the current step reads the answer which the step `got_in` has got.
+pub(super) fn note_reading(world: &TrellisWorld, got_in: u64) {
+    if let Some(exchanges) = world.extension::<Exchanges>() {
+        *exchanges.reading.lock() = Some((got_in, world.attempt.steps.begun));
+    }
+}
+
+fn keep_sent(
     world: &mut TrellisWorld,
     node: &NodeName,
     sent: &Sent,

@@ -11,12 +11,14 @@ use trellis_requests::{ValueRef, json::Value};
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
 
-use super::exchanges::conceal_planned_secrets;
+use super::exchanges::{conceal_planned_secrets, note_reading};
 
 /// The last response or output of a command.
 #[derive(Default)]
 struct LastAnswer {
     response: Option<Arc<Response>>,
+    /// The number of the step that has got it.
+    step: u64,
     /// The response with the later events, if a wait has ended in the middle of a stream.
     rest: Mutex<Option<Rest>>,
     /// The failure of the scenario, unless a step reads the answer.
@@ -55,12 +57,10 @@ pub(super) fn forget_answer(world: &mut TrellisWorld) {
 pub(super) async fn keep_answer(world: &mut TrellisWorld, response: Response) -> Arc<Response> {
     forget_answer(world);
     conceal_planned_secrets(world, &response).await;
-    Arc::clone(
-        world
-            .extension_mut::<LastAnswer>()
-            .response
-            .insert(Arc::new(response)),
-    )
+    let step = world.attempt.steps.begun;
+    let last = world.extension_mut::<LastAnswer>();
+    last.step = step;
+    Arc::clone(last.response.insert(Arc::new(response)))
 }
 
 /// Keeps the stream of the last answer open for [`read_rest`].
@@ -125,6 +125,7 @@ pub(super) fn answer_for_absence(world: &mut TrellisWorld) -> StepResult<Arc<Res
 pub(super) fn unread_answer(world: &TrellisWorld) -> StepResult<Arc<Response>> {
     let missing = "there is no answer yet; send a request to one node or run a command before, or await one with `the answer arrives`";
     let last = world.extension::<LastAnswer>();
+    let last = last.inspect(|it| note_reading(world, it.step));
     let response = last.and_then(|it| it.response.clone());
     response.ok_or_else(|| StepError::mistake(missing))
 }

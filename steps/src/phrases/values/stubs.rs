@@ -8,7 +8,7 @@ pub(super) mod faults;
 use std::time::Duration;
 
 use cucumber::gherkin::Step;
-use trellis_apps::{CountQuestion, NodeClient, Sent, StubClient, StubCount, StubRule};
+use trellis_apps::{CountQuestion, NodeClient, StubClient, StubCount, StubRule};
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName};
 use trellis_harness::{
@@ -21,16 +21,19 @@ use trellis_harness::{
 use trellis_macros::phrase;
 use trellis_requests::{Request, Text, Variables, data};
 use trellis_sessions::{StepError, StepResult};
+use trellis_watch::Trace;
 
 use self::faults::{SET_RULE, expect_no_request};
 use super::{
     ValueState,
     effects::doc_string,
-    exchanges::{fetch, keep_sent, unanswered},
+    exchanges::{fetch, keep_received, unanswered},
     last_answer::keep_answer,
     requests::ANSWER_WITHIN,
 };
 
+/// A wait for requests counts them about so many times, for the chart of its failure.
+const COUNTS: u32 = 20;
 const JSON: &str = "application/json";
 
 const PHRASE: Declaration = Topic::Values.phrase();
@@ -201,27 +204,35 @@ async fn has_received(
         Amount::AtLeast(count) => count,
         Amount::AtMost(count) | Amount::Exactly(count) => count.saturating_add(1),
     };
-    let question = CountQuestion {
-        like: world.extension_mut::<ValueState>().fill_request(&request)?,
+    let like = &world.extension_mut::<ValueState>().fill_request(&request)?;
+    let within = world.time_left(*within)?;
+    let mut question = CountQuestion {
+        like: like.clone(),
         until: until.try_into().unwrap_or(u64::MAX),
-        within: world.time_left(*within)?,
+        within: Duration::ZERO,
     };
-    let like = &question.like;
-    let sent = Sent {
-        line: format!("the last of its requests for {like}"),
-        ..Sent::default()
-    };
+    let mut trace = Trace::new(world.values()?.watcher(), within);
+    let label = format!("requests for {like}");
     let begun = Instant::now();
     let asked = async {
-        let counted = stub.count(&question).await?;
-        Ok((stub.answer(like, counted.count).await?, counted))
+        loop {
+            let is_last = begun.elapsed() + question.within >= within;
+            let counted = stub.count(&question).await?;
+            trace.add(&label, name, Some(counted.count.to_string()));
+            if is_last || counted.count >= question.until {
+                return Ok((stub.answer(like, counted.count).await?, counted));
+            }
+            question.within = within.saturating_sub(begun.elapsed()).min(within / COUNTS);
+        }
     };
     let asked = world.interruptible(asked).await?;
     let (response, counted) =
         asked.map_err(|error| unanswered(&client, "the question about its requests", error))?;
-    keep_sent(world, name, &sent, begun.elapsed(), Some(&response));
+    let last = (counted.count > 0).then_some(&response);
+    keep_received(world, name, like, begun.elapsed(), last);
     keep_answer(world, response).await;
     judge_count(name, amount, like, &counted)?;
+    trace.discard();
     if counted.count == 0 {
         expect_no_request(world, name, like);
     }

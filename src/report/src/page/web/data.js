@@ -26,6 +26,7 @@
  * @property {number} duration_us
  * @property {string} reason
  * @property {number | null} deciding The number of the attempt that decides its status.
+ * @property {number | null} explaining The number of the attempt that has the reason.
  * @property {Attempt[]} attempts
  */
 
@@ -36,12 +37,15 @@
  * @property {number} from_us
  * @property {number} until_us
  * @property {{message: string, details?: string} | null} reason
+ * @property {string | null} kind The kind of its failure. With the status `skipped`, that is a known failure.
+ * @property {{at_us: number, step: number} | null} failure With the index of the step.
  * @property {Step[]} steps
  * @property {Mark[]} events
  * @property {number} events_left_out
  * @property {Exchange[]} exchanges
  * @property {number} exchanges_left_out
  * @property {{name: string, left_out: number, messages: [number, string][]}[]} streams
+ * @property {Polled[]} polled
  * @property {Anomaly[]} anomalies
  * @property {Log[]} logs
  * @property {Record<string, Record<string, Span[]> | undefined>} states By title and node.
@@ -88,6 +92,11 @@
  * @property {number} duration_us
  * @property {number} [status]
  * @property {string} [answer]
+ * @property {boolean} [is_body_cut]
+ * @property {boolean} [is_answer_cut]
+ * @property {boolean} [is_received] Whether the answer is a request that a stub has received.
+ * @property {number} [messages] The number of messages of a stream.
+ * @property {number} [read_in] The number of the last step that has read the answer.
  */
 
 /**
@@ -102,7 +111,8 @@
 /** @typedef {{text: string, origin_us: number, operations: {text: string, begin_us: number, end_us?: number, before_next?: string}[]}} Anomaly */
 /** @typedef {{name: string, begin_us: number, end_us: number | null}} Fault */
 /** @typedef {{from_us: number, to_us: number | null, value: unknown}} Span */
-/** @typedef {[number, number]} Point A time, and the value from then on. */
+/** @typedef {{value: string, node: string, changes: [number, string | null][]}} Polled */
+/** @typedef {[number, number | null]} Point A time, and the value from then on; null begins a gap. */
 
 /** @type {Run} */
 const run = JSON.parse(document.getElementById('run')?.textContent ?? '');

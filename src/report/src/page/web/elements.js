@@ -1,5 +1,5 @@
 // Builds elements, and formats values. All text enters the page here, and never as markup.
-/* exported html, svg, fill, visible, statusLabel, statusIcon, duration, offset, shortened, byName, withKind, colours, address, STATUSES */
+/* exported html, svg, fill, visible, statusLabel, statusIcon, kindLabel, failedStep, duration, offset, shortened, byName, withKind, colours, address, STATUSES */
 'use strict';
 
 /** @typedef {Node | string | false | null | undefined} Child */
@@ -75,6 +75,19 @@ function statusLabel(status, word = STATUSES[status].word) {
 function statusIcon(status) {
   const { icon, word } = STATUSES[status];
   return html('span', { class: `status ${status}`, role: 'img', 'aria-label': word }, icon);
+}
+
+/** @param {Attempt | undefined} attempt */
+function kindLabel(attempt) {
+  return attempt?.kind && html('span', { class: 'tag kind' }, attempt.kind);
+}
+
+/** Where an attempt has failed, in words. @param {Attempt | undefined} attempt */
+function failedStep(attempt) {
+  if (!attempt?.failure || !attempt.steps.length) return '';
+  const step = attempt.steps.at(attempt.failure.step);
+  if (!step || step.status === 'skipped') return attempt.failure.step ? 'after its steps' : 'before its steps';
+  return `${step.status === 'passed' ? 'during' : 'at'} ${step.keyword} ${step.text}`;
 }
 
 /** Such as `12 ms`, `3.4 s` or `2 min 5 s`. @param {number} us */

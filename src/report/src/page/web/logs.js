@@ -1,4 +1,4 @@
-// The logs of all nodes and the events of the harness, merged by time, around the selected time.
+// The logs of all nodes, the messages of streams and the events of the harness, merged by time, around the selected time.
 /* exported LogView */
 
 /** The number of lines on each side of the selected time, and that a button adds. */
@@ -20,12 +20,18 @@ function mergedLines(attempt) {
     text === undefined
       ? [{ at, source, text: `${left_out_bytes} bytes of this log are left out`, kind: 'fault' }]
       : text.replace(/\r?\n$/, '').split(/\r?\n/).map(text => ({ at, source, text })))));
+  const messages = attempt.streams.flatMap(({ name, messages }) => messages.map(([at, text]) => (
+    { at, source: name, text: text || '(empty, or not recorded because of a secret)' })));
   // The sort is stable, so the lines of a node keep their order.
-  return [...steps, ...events, ...logs].sort((a, b) => a.at - b.at);
+  return [...steps, ...events, ...messages, ...logs].sort((a, b) => a.at - b.at);
 }
+
+/** A page that was sent alone cannot link to files. */
+const IS_IN_RUN_FOLDER = [run.run, 'latest'].some(folder => location.pathname.endsWith(`/${folder}/run.html`));
 
 /** @param {Log} log */
 function logLink(log) {
+  if (!IS_IN_RUN_FOLDER) return html('span', {}, `${log.node} (${log.file} in the folder of the run)`);
   return html('a', { href: `./${log.file.split('/').map(encodeURIComponent).join('/')}` }, log.node);
 }
 
@@ -38,7 +44,11 @@ function logNotices(attempt) {
       : 'No logs of nodes were recorded: the attempt started no node, or an earlier release ran it.')];
   }
   const removed = attempt.logs.some(log => log.state === 'removed');
+  const silent = attempt.logs.filter(log => log.parts?.every(part => part.text === '')).map(log => log.node);
+  const missing = Object.keys(attempt.states.Nodes ?? {}).filter(node => !attempt.logs.some(log => log.node === node));
   return [
+    silent.length > 0 && notice(`${silent.sort(byName).join(', ')} logged nothing.`),
+    missing.length > 0 && !removed && notice(`No log was recorded for ${missing.sort(byName).join(', ')}.`),
     removed && notice(attempt.status === 'passed'
       ? 'The logs of nodes were not kept, because the attempt passed. Run with --keep to keep them.'
       : 'The logs of nodes were not in the run folder when this page was written.'),
@@ -68,10 +78,11 @@ class LogView {
     const tools = html('div', { class: 'tools' }, this.boxes.map(box => html('label', { style: this.style(box.value) }, box, withKind(attempt, box.value))), this.filter);
     tools.oninput = () => this.show(this.at);
     const files = attempt.logs.filter(log => log.state !== 'removed');
-    this.element = html('section', { id: 'logs' },
-      html('h2', {}, 'Logs'), logNotices(attempt), tools, this.list,
+    this.elements = [
+      html('h2', {}, 'Logs'), ...logNotices(attempt), tools, this.list,
       files.length > 0 && html('p', { class: 'soft' },
-        'Lines that the harness read together have the time of the last of them. Files:', files.flatMap(log => [' ', logLink(log)])));
+        'Lines that the harness read together have the time of the last of them. Files:', files.flatMap(log => [' ', logLink(log)])),
+    ];
   }
 
   /** @param {string} source */
@@ -107,7 +118,7 @@ class LogView {
       later.before(...lines.slice(end, end += LINES_STEP).map(line => this.row(line)));
       if (end >= lines.length) later.remove();
     };
-    fill(this.list, earlier, marker, later);
+    fill(this.list, earlier, marker, later, !lines.length && html('p', { class: 'soft' }, 'No line matches the filter.'));
     (earlier.onclick = addEarlier)();
     (later.onclick = addLater)();
     this.list.scrollTop = marker.offsetTop - this.list.clientHeight / 2;

@@ -18,7 +18,8 @@ function parseAddress(hash) {
   return { id: decoded(id), options: new URLSearchParams(query.join('?')) };
 }
 
-function route() {
+/** @param {string} [lastId] The scenario that was open before. */
+function route(lastId) {
   const view = /** @type {HTMLElement} */ (document.getElementById('view'));
   const { id, options } = parseAddress(location.hash);
   const scenario = run.scenarios.find(it => it.id === id);
@@ -32,7 +33,9 @@ function route() {
     run.interrupted && 'The run was interrupted.',
     run.interrupted === null && 'The run had not ended when this page was written: it was killed, or was still running.',
   ];
-  fill(view, notices.map(text => text && html('p', { class: 'notice' }, text)), overview(options));
+  const last = run.scenarios.find(it => it.id === lastId);
+  fill(view, notices.map(text => text && html('p', { class: 'notice' }, text)), overview(options, last));
+  if (last) [...view.querySelectorAll('a')].find(link => link.getAttribute('href') === address(last.id))?.focus();
 }
 
 const about = [
@@ -43,10 +46,13 @@ const about = [
 ];
 fill(/** @type {HTMLElement} */ (document.getElementById('top')),
   html('a', { href: '#' }, 'Trellis'), html('span', {}, run.run), html('span', { class: 'soft' }, about.filter(Boolean).join(' · ')));
+// The row that gets the focus decides where the overview is scrolled to.
+history.scrollRestoration = 'manual';
 window.onhashchange = event => {
   const { hash } = new URL(event.oldURL);
-  if (!parseAddress(hash).id) overviewAddress = hash || '#';
-  route();
+  const { id } = parseAddress(hash);
+  if (!id) overviewAddress = hash || '#';
   scrollTo(0, 0);
+  route(id);
 };
 route();

@@ -3,9 +3,9 @@
 
 /** @param {Scenario} scenario @param {Attempt} shown */
 function attemptTabs(scenario, shown) {
-  return html('nav', { class: 'tabs', 'aria-label': 'Attempts' }, scenario.attempts.map(({ number, status }) => (
+  return html('nav', { class: 'tabs', 'aria-label': 'Attempts' }, scenario.attempts.map(({ number, status, kind }) => (
     html('a', { href: address(scenario.id, { attempt: `${number}` }), 'aria-current': number === shown.number && 'page' },
-      `Attempt ${number} `, status ? statusLabel(status) : statusLabel('not_run', 'not finished')))));
+      `Attempt ${number} `, status ? statusLabel(status === 'skipped' && kind ? 'known' : status) : statusLabel('not_run', 'not finished')))));
 }
 
 /** The error, and the failure report. @param {Attempt} attempt */
@@ -17,23 +17,6 @@ function failureDetails({ reason, status, versions }) {
     reason.details && reason.details !== reason.message
       && html('details', {}, html('summary', {}, 'Failure report'), html('pre', { class: 'report' }, reason.details)),
   ];
-}
-
-/** The time of the first line of a node that the failure quotes as its likely cause. @param {Attempt} attempt @param {Line[]} lines */
-function quotedTime({ reason }, lines) {
-  const [, section = ''] = (reason?.details ?? '').split(/^ {2}logs:$/m);
-  const quotes = [...section.matchAll(/^ {4}(\S+?)(?: \((?!last line).*?\))?: (.+)$/gm)];
-  const times = quotes.flatMap(([, node, quote]) => (
-    lines.find(line => line.source === node && line.text.includes(quote.replace(/ \.\.$/, '')))?.at ?? []));
-  return times.length ? Math.min(...times) : undefined;
-}
-
-/** The time that is selected at first: that of the failure, if there is one. @param {Attempt} attempt @param {Line[]} lines */
-function firstTime(attempt, lines) {
-  const { status, events, steps, from_us, until_us, origin_us, finding } = attempt;
-  if (status === 'passed') return from_us;
-  if (finding?.operations.length) return origin_us + finding.begin_us;
-  return quotedTime(attempt, lines) ?? steps.find(step => step.error)?.to_us ?? events.find(it => it.kind === 'failure')?.at_us ?? until_us;
 }
 
 /**
@@ -48,7 +31,7 @@ function showScenario(view, scenario, options, back) {
   const heading = [
     html('a', { id: 'back', href: back }, '← All scenarios'),
     html('h1', {}, scenario.name || scenario.id),
-    html('p', { id: 'about' }, statusLabel(scenario.status),
+    html('p', { id: 'about' }, statusLabel(scenario.status), kindLabel(attempt),
       html('span', { class: 'soft' }, ` · ${scenario.feature} · ${scenario.id}`, attempt && ` · ${duration(scenario.duration_us)}`),
       scenario.tags.map(tag => html('span', { class: 'tag' }, `@${tag}`))),
     (scenario.status === 'skipped' || scenario.status === 'not_run') && html('p', { class: 'notice' }, scenario.reason),
@@ -68,16 +51,21 @@ function showScenario(view, scenario, options, back) {
     const t = offset(attempt, show(wanted));
     history.replaceState(null, '', address(scenario.id, { attempt: scenario.attempts.length > 1 ? `${attempt.number}` : '', t }));
   };
-  const timeline = new Timeline(attempt, colour, select), logs = new LogView(attempt, colour);
+  const logs = new LogView(attempt, colour);
+  const timeline = new Timeline(attempt, colour, at => {
+    // Otherwise the lines of that time would be below a long axis.
+    logs.list.classList.add('docked');
+    select(at);
+  });
   const steps = stepList(attempt, at => {
     select(at);
-    logs.list.scrollIntoView({ block: 'nearest' });
+    logs.list.focus();
   });
   fill(view, heading,
     scenario.attempts.length > 1 && attemptTabs(scenario, attempt),
     failureDetails(attempt),
     attempt.anomalies.map(it => anomalyChart(it, attempt.faults)),
-    html('div', { class: 'columns' }, steps, html('div', {}, timeline.element, logs.element)));
+    html('div', { class: 'columns' }, steps, html('div', { id: 'logs' }, timeline.element, logs.elements)));
   timeline.draw();
   // A scroll bar changes the width, too.
   new ResizeObserver(() => {
@@ -85,5 +73,5 @@ function showScenario(view, scenario, options, back) {
     if (width && width !== timeline.width) timeline.draw();
   }).observe(timeline.element);
   const seconds = Number.parseFloat(options.get('t') ?? '');
-  show(Number.isNaN(seconds) ? firstTime(attempt, logs.lines) : attempt.from_us + seconds * 1e6);
+  show(Number.isNaN(seconds) ? attempt.failure?.at_us ?? (attempt.status ? attempt.from_us : attempt.until_us) : attempt.from_us + seconds * 1e6);
 }

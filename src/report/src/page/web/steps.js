@@ -2,15 +2,15 @@
 /* exported stepList */
 
 /** Indents a text that is JSON. It keeps the tokens, since parsing would round large numbers. @param {string} text */
-function indented(text) {
+function indented(text, isCut = false) {
   try {
     JSON.parse(text);
   } catch {
-    return text;
+    if (!isCut || !/^\s*(\[\s*)*(\{\s*"|\[\s*("|-?[\d.]+\s*,))/.test(text)) return text;
   }
   let depth = 0;
-  const line = (/** @type {number} */ step) => `\n${'  '.repeat(depth += step)}`;
-  return text.replace(/"(?:[^"\\]|\\.)*"|\[\s*\]|\{\s*\}|[[\]{},:]|\s+/g, token => {
+  const line = (/** @type {number} */ step) => `\n${'  '.repeat(depth = Math.max(depth + step, 0))}`;
+  return text.replace(/"(?:[^"\\]|\\.)*(?:"|$)|\[\s*\]|\{\s*\}|[[\]{},:]|\s+/g, token => {
     if (token === '{' || token === '[') return token + line(1);
     if (token === '}' || token === ']') return line(-1) + token;
     if (token === ',') return token + line(0);
@@ -19,16 +19,23 @@ function indented(text) {
 }
 
 /** @param {Exchange} exchange */
-function exchangeDetails({ node, request, request_headers = [], body, status, headers, answer, duration_us }) {
+function exchangeDetails({ node, request, request_headers = [], body, status, headers, answer, duration_us, is_body_cut, is_answer_cut, is_received, messages }) {
   const isCommand = request.startsWith('run ');
-  const outcome = status === undefined ? 'No answer' : `${isCommand ? 'Exit code' : 'Status'} ${status}`;
+  const code = status === undefined ? 'No answer' : `${isCommand ? 'Exit code' : 'Status'} ${status}`;
+  // A command that is still running has no exit code.
+  const outcome = status === 0 && messages !== undefined ? `A stream with ${messages} message${messages === 1 ? '' : 's'}` : code;
   const head = [isCommand ? request.slice('run '.length) : request, ...request_headers].join('\n');
+  const cut = () => html('p', { class: 'soft cut' }, 'Only the first 4,000 characters were recorded.');
+  const received = status === undefined ? `${node} has received no request for ${request}` : `The last request for ${request} that ${node} has received`;
   return html('div', { class: 'exchange' },
-    html('h3', {}, `${isCommand ? 'Command on' : 'Request to'} ${node}`),
-    html('pre', { class: 'request' }, head, body && `\n\n${indented(body)}`),
-    html('h3', {}, `${outcome} after ${duration(duration_us)}`),
+    is_received ? html('h3', {}, received) : [
+      html('h3', {}, `${isCommand ? 'Command on' : 'Request to'} ${node}`),
+      html('pre', { class: 'request' }, head, body && `\n\n${indented(body, is_body_cut)}`),
+      Boolean(body && is_body_cut) && cut(),
+      html('h3', {}, `${outcome} after ${duration(duration_us)}`),
+    ],
     headers && html('pre', { class: 'headers soft' }, headers.join('\n')),
-    answer && html('pre', { class: 'answer' }, indented(answer)),
+    answer && [html('pre', { class: 'answer' }, indented(answer, is_answer_cut)), is_answer_cut && cut()],
     status !== undefined && answer === undefined
       && html('p', { class: 'soft' }, 'The answer is not shown: the scenario ended before it recorded its secret, which therefore cannot be masked.'));
 }
@@ -49,17 +56,22 @@ function stepDetails(attempt, index, select) {
   // The note about a request would repeat its exchange.
   const isShown = (/** @type {Mark} */ it) => it.kind !== 'evidence' && !(it.kind === 'note' && exchanges.length);
   const isAbove = (/** @type {string} */ error) => error.split('\n').every(line => attempt.reason?.message.includes(line));
-  const logs = html('button', { class: 'link' }, `Logs at ${offset(attempt, step.from_us)} s`);
-  logs.onclick = () => select(step.from_us);
+  const read = attempt.exchanges.find(it => it.read_in === index + 1 && it.step !== it.read_in);
+  const logsAt = (/** @type {string} */ label, /** @type {number} */ at) => {
+    const button = html('button', { class: 'link' }, `Logs at its ${label}, ${offset(attempt, at)} s`);
+    button.onclick = () => select(at);
+    return button;
+  };
   return html('div', {},
     step.table && html('div', { class: 'cells' },
       html('table', {}, step.table.map(row => html('tr', {}, row.map(cell => html('td', {}, cell)))))),
     step.doc_string !== undefined && html('pre', { class: 'doc' }, step.doc_string),
     step.error && !isAbove(step.error) && html('pre', { class: 'error' }, step.error),
+    read && step.status === 'failed' && [html('p', { class: 'soft' }, `This step has read the answer of step ${read.step}:`), exchangeDetails(read)],
     exchanges.map(exchangeDetails),
     eventDetails('Events', events.filter(isShown)),
     eventDetails('Evidence', events.filter(it => it.kind === 'evidence'), `${step.keyword} ${step.text}`),
-    html('p', { class: 'soft' }, `Line ${step.line}${step.background ? ', background' : ''} · `, hasRun ? logs : 'not run'));
+    html('p', { class: 'soft' }, `Line ${step.line}${step.background ? ', background' : ''} · `, hasRun ? [logsAt('start', step.from_us), ' · ', logsAt('end', step.to_us)] : 'not run'));
 }
 
 /** An entry whose content is built when it is first opened. @param {string} status @param {Child[]} summary @param {() => Node | false} content */

@@ -1,7 +1,7 @@
 // The time axis of an attempt: steps, leaders, faults, node states, heights, latency and other values.
 /* exported Timeline */
 
-const ROW = 22, CHART = 64, CHARACTER = 7, MARGIN = 10;
+const ROW = 22, CHART = 64, CHARACTER = 7, LABEL_CHARACTER = 8, MARGIN = 10;
 /** With more rows of faults than these, a name that does not fit shows only under the pointer. */
 const FAULT_ROWS = 6;
 /** A shorter drag, in pixels, is a click. */
@@ -22,6 +22,7 @@ class Timeline {
     this.colour = colour;
     this.charts = chartsOf(attempt);
     this.faults = faultsOf(attempt);
+    this.polled = polledTexts(attempt);
     this.whole = Math.max(attempt.until_us - attempt.from_us, 1);
     // The part of the attempt that is shown.
     this.from = attempt.from_us;
@@ -103,8 +104,10 @@ class Timeline {
   draw() {
     const { attempt } = this, { Leader = {}, Nodes = {} } = attempt.states;
     this.width = this.element.clientWidth;
-    const labels = Object.keys(Nodes).map(name => 8 * withKind(attempt, name).length);
-    this.left = this.width < 500 ? 72 : Math.min(Math.max(100, ...labels), this.width / 4);
+    // A narrow axis has no room for kinds.
+    const label = (/** @type {string} */ name) => (this.width < 500 ? name : withKind(attempt, name));
+    const labels = Object.keys(Nodes).map(name => LABEL_CHARACTER * label(name).length);
+    this.left = Math.min(Math.max(this.width < 500 ? 72 : 100, ...labels), this.width / 2);
     this.y = 22;
     fill(this.axis);
     if (attempt.steps.length) this.drawSteps();
@@ -113,13 +116,18 @@ class Timeline {
     const nodes = new Map(Object.entries(Nodes));
     for (const name of [...new Set([...nodes.keys(), ...attempt.events.flatMap(it => it.node ?? [])])].sort(byName)) {
       const colour = (/** @type {string} */ state) => `color-mix(in srgb, var(--${STATE_COLOURS.get(state) ?? 'bad'}) ${state === 'running' ? 35 : 100}%, var(--paper))`;
-      this.drawSpans('Node', withKind(attempt, name), nodes.get(name) ?? [], colour, state => state !== 'running');
+      this.drawSpans('Node', label(name), nodes.get(name) ?? [], colour, state => state !== 'running');
       this.drawMarks(attempt.events.filter(it => it.node === name), this.y - ROW);
     }
     const general = attempt.events.filter(it => it.node === null);
     if (general.length) {
       this.drawMarks(general, this.y);
       this.endRow('Events');
+    }
+    for (const [value, rows] of this.polled) {
+      this.drawTitle(`Polled: ${value}`);
+      const texts = [...new Set(rows.flatMap(([, spans]) => spans.map(it => it.value)))];
+      for (const [node, spans] of rows) this.drawSpans('Polled', node, spans, text => `var(--c${texts.indexOf(text) % 8})`, () => true);
     }
     for (const stream of attempt.streams) this.drawStream(stream);
     for (const { origin_us, operations } of attempt.anomalies) {
@@ -155,10 +163,10 @@ class Timeline {
       ...Object.entries(Nodes).map(([name, spans]) => (valueAt(spans, at) ?? 'running') !== 'running' && `${name}: ${valueAt(spans, at)}`),
       ...this.charts.filter(chart => !chart.isMinor).map(({ title, lines, format }) => {
         const known = lines.flatMap(([name, points]) => {
-          const value = points.findLast(([from]) => from <= at)?.[1] ?? NaN;
-          return Number.isNaN(value) ? [] : `${name} ${format(value)}`;
+          const value = points.findLast(([from]) => from <= at)?.[1] ?? null;
+          return value === null ? [] : `${name} ${format(value)}`;
         });
-        return known.length > 0 && `${title.toLowerCase()}: ${known.join(', ')}`;
+        return known.length > 0 && `${title[0].toLowerCase()}${title.slice(1)}: ${known.join(', ')}`;
       }),
     ];
     fill(this.values, html('span', {}, html('b', {}, `At ${offset(this.attempt, at)} s`)), values.map(text => text && html('span', {}, text)));
@@ -172,7 +180,7 @@ class Timeline {
 
   /** @param {string} label */
   endRow(label) {
-    this.axis.append(svg('text', { y: this.y + 15 }, shortened(label, Math.floor(this.left / 8)), svg('title', {}, label)));
+    this.axis.append(svg('text', { y: this.y + 15 }, shortened(label, Math.floor(this.left / LABEL_CHARACTER)), svg('title', {}, label)));
     this.y += ROW;
   }
 
@@ -196,12 +204,30 @@ class Timeline {
     this.endRow('Steps');
   }
 
+  /** A title, and a legend that continues in further lines. @param {string} title @param {[string, string][]} legend Names with their colours. */
+  drawTitle(title, legend = []) {
+    const shown = shortened(title, Math.floor(this.width / LABEL_CHARACTER));
+    let line = svg('text', { y: this.y + 20, class: 'title' }, shown, shown !== title && svg('title', {}, title));
+    this.axis.append(line);
+    for (const [name, fill] of legend) {
+      const entry = svg('tspan', { dx: 12, fill, 'font-weight': 400 }, name);
+      line.append(entry);
+      if (line.getComputedTextLength() + 12 * line.childElementCount < this.width) continue;
+      this.y += 16;
+      line = svg('text', { y: this.y + 20, class: 'title' }, entry);
+      this.axis.append(line);
+    }
+    this.y += ROW + 2;
+  }
+
   /** @param {Attempt['streams'][number]} stream */
   drawStream({ name, left_out, messages }) {
-    const count = left_out ? `the last ${messages.length} of ${left_out + messages.length}` : messages.length;
-    this.axis.append(svg('text', { y: this.y + 20, class: 'title' }, shortened(`Messages of ${name}: ${count}`, Math.floor(this.width / CHARACTER))));
-    this.y += ROW;
-    for (const [at, text] of messages) this.bar(at, at, 'var(--c2)', `${offset(this.attempt, at)} s: ${text}`, '', 'Messages');
+    this.drawTitle(`Messages of ${name}`, [[left_out ? `the last ${messages.length} of ${left_out + messages.length}` : `${messages.length} in all`, 'var(--soft)']]);
+    for (const [at, text] of messages) {
+      if (!this.isShown(at)) continue;
+      const mark = { x: this.x(at) - 1.5, y: this.y + 3, width: 3, height: ROW - 6, fill: 'var(--c2)', 'data-row': 'Messages' };
+      this.axis.append(svg('rect', mark, svg('title', {}, `${offset(this.attempt, at)} s: ${text}`)));
+    }
     this.y += ROW;
   }
 
@@ -248,20 +274,19 @@ class Timeline {
   }
 
   /** @param {Chart} chart */
-  drawChart({ title, lines: wholeLines, format, isOfCluster, isLogarithmic, lost = [] }) {
+  drawChart({ title, lines: wholeLines, format, isOfCluster, isLogarithmic, beginsAtLeast, lost = [] }) {
     /** @type {Chart['lines']} */
     const lines = wholeLines.map(([name, points]) => [name, points.filter(([at], index) => this.isShown(at, points[index + 1]?.[0] ?? Infinity))]);
     const colour = (/** @type {string} */ name) => (
       isOfCluster ? `var(--${{ failed: 'bad', answered: 'good', ok: 'good', unknown: 'c2', p99: 'ink' }[name] ?? 'idle'})` : this.colour(name));
-    const legend = lines.slice(0, 8).map(([name]) => svg('tspan', { dx: 12, fill: colour(name), 'font-weight': 400 }, name));
-    if (lost.length) legend.push(svg('tspan', { dx: 12, fill: 'var(--bad)' }, `▲ ${this.attempt.finding?.lost} lost`));
-    this.axis.append(svg('text', { y: this.y + 20, class: 'title' }, title, legend));
-    const top = this.y + 34;
-    const values = lines.flatMap(([, points]) => points.map(([, value]) => value)).filter(Number.isFinite);
+    const legend = lines.slice(0, 8).map(([name]) => /** @type {[string, string]} */ ([name, colour(name)]));
+    if (lost.length) legend.push([`▲ ${this.attempt.finding?.lost} lost`, 'var(--bad)']);
+    this.drawTitle(title, legend);
+    const top = this.y + 10;
+    const values = lines.flatMap(([, points]) => points.flatMap(([, value]) => value ?? []));
     const scale = (/** @type {number} */ value) => (isLogarithmic ? Math.log10(value) : value);
     const least = scale(values.reduce((a, b) => Math.min(a, b), values[0] ?? 1));
-    // A chain may begin at any height.
-    const low = title === 'Height' || isLogarithmic ? Math.floor(least) : Math.min(least, 0);
+    const low = beginsAtLeast || isLogarithmic ? Math.floor(least) : Math.min(least, 0);
     const most = values.reduce((a, b) => Math.max(a, scale(b)), low + 1), high = isLogarithmic ? Math.ceil(most) : most;
     const place = (/** @type {number} */ value) => top + CHART - (scale(value) - low) / (high - low) * CHART;
     for (const at of lost.filter(it => this.isShown(it))) this.axis.append(svg('path', { d: `M${this.x(at)} ${top + CHART}l4 7h-8z`, fill: 'var(--bad)', class: 'lost' }));
@@ -273,7 +298,7 @@ class Timeline {
     for (const [name, points] of lines) {
       // A value is true until the next one, so lines have steps.
       const d = points.map(([at, value], index) => {
-        if (Number.isNaN(value)) return '';
+        if (value === null) return '';
         const start = Number.isFinite(points[index - 1]?.[1]) ? 'V' : `M${this.x(at).toFixed(1)} `;
         return `${start}${place(value).toFixed(1)}H${this.x(points[index + 1]?.[0] ?? this.attempt.until_us).toFixed(1)}`;
       });

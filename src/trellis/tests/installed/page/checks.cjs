@@ -1,6 +1,6 @@
 // What a user does with the pages of the runs in ../page.rs, and what they must show.
 const assert = require('node:assert/strict');
-const { existsSync } = require('node:fs');
+const { copyFileSync, existsSync } = require('node:fs');
 
 const texts = (page, selector) => page.$$eval(selector, all => all.map(it => it.textContent));
 const names = page => texts(page, '#scenarios a');
@@ -37,12 +37,19 @@ async function expand(page, number) {
 
 /** Clicks the middle of a bar of the time axis. */
 async function clickBar(page, row, index) {
-  await (await page.$$(`#axis [data-row="${row}"]`)).at(index).click();
+  const bar = (await page.$$(`#axis [data-row="${row}"]`)).at(index);
+  // The logs may cover the bottom of the window.
+  await bar.evaluate(it => it.scrollIntoView({ block: 'center' }));
+  await bar.click();
 }
 
 async function fitsWidth(page) {
   await page.setViewport({ width: 380, height: 800 });
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), 'the page is wider than a phone');
+  // The axis is drawn again after the next layout.
+  await page.evaluate(() => new Promise(resolve => requestAnimationFrame(() => requestAnimationFrame(resolve))));
+  const overflows = all => all.filter(it => it.getBoundingClientRect().right > innerWidth).map(it => it.textContent);
+  assert.deepEqual(await page.$$eval('#axis text', overflows), []);
   await page.setViewport({ width: 1300, height: 900 });
 }
 
@@ -105,9 +112,85 @@ exports.wait = async page => {
   await has(page, '.step.failed .answer', '{\n  "state": "failed",\n  "id": 12345678901234567890\n}');
   await has(page, '.step.failed .headers', 'content-type: application/json');
   assert.equal((await texts(page, '#axis [data-row=Leader]')).length, 0);
-  const lines = await texts(page, '.line:not(.event), #selected');
-  const distance = lines.findIndex(it => it.endsWith('the selected time')) - lines.findIndex(it => it.endsWith('out of paper'));
-  assert.equal(Math.abs(distance), 1, lines.join('\n'));
+  await has(page, '#axis .title', 'Polled: /state of GET /job');
+  await has(page, '#axis [data-row=Polled]', '"failed"');
+};
+
+exports.failures = async (page, { url, events }) => {
+  const open = async name => {
+    await load(page, `${url}#?q=${name}`);
+    await follow(page, '#scenarios a');
+    assert.deepEqual(await texts(page, 'h1'), [name]);
+  };
+  const isInWindow = selector => page.$eval(selector, it => it.getBoundingClientRect().top >= 0 && it.getBoundingClientRect().bottom <= innerHeight);
+  await has(page, '#totals', '1known failure');
+  await has(page, '#scenarios .where', 'at Then every node has count >= 1000 within 3 seconds');
+  await has(page, '#scenarios .where', 'during ');
+  await has(page, '#scenarios .reason', 'NODE_1: count is ');
+  assert.ok(await page.$$eval('.reason', all => all.every(it => it.scrollWidth <= it.clientWidth)), 'no reason is cut');
+  await search(page, 'inconclusive');
+  assert.deepEqual(await names(page), ['Misspelt']);
+  await search(page, 'When I stop sending');
+  assert.deepEqual(await names(page), ['Rising']);
+
+  await page.setViewport({ width: 1280, height: 800 });
+  await open('Rising');
+  assert.match((await texts(page, '#failure'))[0], /NODE_1: count was 1 at first, and last changed/);
+  const counts = events.find(it => it.what === 'polled' && it.value === 'count').changes.map(([, text]) => text);
+  assert.ok(counts.length > 1, `${counts}`);
+  await page.click('.step.failed .link');
+  assert.equal(await page.evaluate(() => document.activeElement.id), 'lines');
+  await clickBar(page, 'Steps', -1);
+  const [, middle] = (await texts(page, '#values'))[0].match(/polled: count: NODE_1 (\d+)/);
+  assert.ok(counts.includes(middle), `${middle} is not among ${counts}`);
+  assert.doesNotMatch((await texts(page, '#values'))[0], /answered|latency|slowest/);
+  assert.ok(await isInWindow('#selected'), 'the selected lines are in the window');
+  await search(page, 'no such line', '#filter');
+  await has(page, '#lines', 'No line matches');
+  await fitsWidth(page);
+  await navigating(page, () => page.goBack());
+  assert.equal(await page.evaluate(() => document.activeElement.textContent), 'Rising');
+
+  await open('Stubbed');
+  assert.deepEqual(await texts(page, '.step.failed .exchange h3'), ['The last request for POST /charges that PAY has received']);
+  await has(page, '.step.failed .answer', '"amount": 4');
+  await clickBar(page, 'Steps', -1);
+  await has(page, '#values', 'polled: requests for POST /charges: PAY 1');
+
+  await open('Lengthy');
+  await has(page, '.step.failed', 'This step has read the answer of step 2');
+  await has(page, '.step.failed .answer', '{\n  "items": [\n    "item 1",\n');
+  await has(page, '.step.failed .cut', 'Only the first 4,000 characters');
+  await has(page, '#logs .notice', 'NODE_2, PAY logged nothing');
+
+  await open('Refusing');
+  assert.deepEqual(await texts(page, '[data-row="Operations a second"]'), ['ok', 'failed', 'unknown']);
+  assert.match((await texts(page, '.step.failed .event')).join(), /NODE_1: write "accepted", unknown \(run sh returned 1/);
+  await open('Writing');
+  assert.equal((await texts(page, '[data-row="Operations a second"]')).length, 3);
+
+  assert.ok(await page.$('#logs a'));
+  const alone = new URL('../alone.html', url);
+  copyFileSync(new URL(url), alone);
+  await page.goto(alone + new URL(page.url()).hash);
+  assert.equal(await page.$('#logs a'), null, 'a page without its folder has no links to files');
+  await has(page, '#logs', 'node.log in the folder of the run');
+};
+
+exports.stream = async (page, { events }) => {
+  await follow(page, '#scenarios a');
+  await has(page, '#axis .title', 'Messages of run cat');
+  const shown = (await texts(page, '#axis [data-row=Messages]')).map(it => it.match(/^([\d.]+) s: (.*)$/).slice(1));
+  assert.deepEqual(shown.map(([, text]) => text), ['{"token": "***"}', 'second']);
+  // The second message lies in the step that has sent it, or in the wait for it.
+  const at = (what, step) => events.find(it => it.what === what && it.step === step).at_us;
+  const second = at('step_began', 1) + shown[1][0] * 1e6;
+  assert.ok(at('step_began', 6) - 1000 <= second && second <= at('step_ended', 7) + 500_000, `${second}`);
+  await has(page, '.step.failed h3', 'A stream with 2 messages');
+  await clickBar(page, 'Messages', 0);
+  await has(page, '.line .text', '{"token": "***"}');
+  assert.ok(!(await page.content()).includes('hunter22'));
+  await fitsWidth(page);
 };
 
 exports.axis = async page => {
@@ -124,6 +207,7 @@ exports.axis = async page => {
   assert.ok(new Set(await texts(page, '.line .source')).size >= 2, 'two nodes logged that they became the leader');
   await page.click('#minor');
   await has(page, '#axis .title', 'Packets cut');
+  await fitsWidth(page);
   const request = await expand(page, 8);
   await has(page, `${request} .request`, 'POST /v3/maintenance/status');
   await has(page, `${request} .request`, '{\n  "from": "NODE_2"\n}');
