@@ -100,6 +100,11 @@ pub(super) fn known_value(
         answer_for_absence(world)?;
     } else if Section::of(value).is_none_or(|it| it == Section::Body) {
         last_answer(world)?;
+    } else if Section::of(value) == Some(Section::Status) {
+        // The status of a closed stream tells of its error.
+        if !unread_answer(world)?.answer.has_good_status() {
+            last_answer(world)?;
+        }
     }
     match part.doubt {
         Some(doubt) if part.value.is_some() => Err(StepError::inconclusive(doubt)),
