@@ -210,6 +210,11 @@ fn steps_and_the_command_select_the_nodes_of_a_kind() {
         When I kill all worker nodes
         Then NODE_3 has logged exactly 2 lines matching "up"
         And NODE_3 is stopped
+        And NODE_1 is running
+        When I start all worker nodes
+        And I pause NODE_1 and NODE_2
+        And I resume all api nodes
+        Then NODE_3 has logged exactly 3 lines matching "up"
         And NODE_1 is running"#,
     );
     trellis.ok(&["test"]);

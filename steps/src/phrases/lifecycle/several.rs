@@ -1,4 +1,4 @@
-//! Several nodes: These steps stop, kill, pause or restart several nodes.
+//! Several nodes: These steps stop, kill, pause, resume, start or restart several nodes.
 
 use std::str::FromStr;
 
@@ -136,6 +136,39 @@ async fn pause(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
     let nodes = some(nodes.resolve(world, |it| *it == NodeState::Running).await?)?;
     let pause = async |cluster: Cluster, node: NodeName| cluster.of_node(&node).pause(&node).await;
     Ok(world.cluster()?.on_all(&nodes, pause).await.map(drop)?)
+}
+
+/// Resumes these nodes, without waiting for them to respond.
+/// `all nodes` are the paused ones.
+///
+/// ```gherkin
+/// When I pause NODE_1 and NODE_2
+/// And I resume all nodes
+/// ```
+#[phrase(effect = nodes.does(Operation::Resume))]
+#[when(expr = "I resume {node_list}")]
+async fn resume(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
+    let cluster = world.cluster()?;
+    for node in nodes.resolve(world, |it| *it == NodeState::Paused).await? {
+        cluster.of_node(&node).resume(&node).await?;
+    }
+    Ok(())
+}
+
+/// Starts these nodes again at the same time, and waits until each is ready.
+/// `all nodes` are those that are down.
+///
+/// ```gherkin
+/// When I kill NODE_2 and NODE_3
+/// And I start NODE_2 and NODE_3
+/// ```
+#[phrase(effect = nodes.does(Operation::Start))]
+#[when(expr = "I start {node_list}")]
+async fn start(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
+    let members = nodes.members(world).await?;
+    let mut down = nodes.resolve(world, NodeState::is_down).await?;
+    down.retain(|it| members.contains(it));
+    start_again(world, &down).await
 }
 
 /// Stops these nodes, so that none of them runs for a moment.
