@@ -160,7 +160,7 @@ impl<'a> Guard<'a> {
             Some(gap) => format!("{gap}; expected {invariant}"),
             None if self.monitor.was_true() => {
                 check_polling(self.begun, self.session.silence_max())?;
-                return Witnesses::All.evidence(&self.tally, last, &self.session);
+                return Witnesses::All.evidence(&self.tally, last, self.session);
             }
             None => format!("the invariant was never seen to be true; expected {invariant}"),
         };

@@ -13,10 +13,12 @@ use trellis_requests::{
 
 use super::{NodeClient, Rendered, Route};
 
-/// The methods that a cluster has used, by their kinds of nodes and their paths.
+type ByPath = BTreeMap<String, Arc<dyn Method>>;
+
+/// The methods that a cluster has used, by the kinds of their nodes.
 #[derive(Default)]
 pub(crate) struct Methods {
-    known: Mutex<BTreeMap<Option<KindName>, BTreeMap<String, Arc<dyn Method>>>>,
+    known: Mutex<BTreeMap<Option<KindName>, ByPath>>,
     /// For callers without connections of their own.
     connections: Connections,
 }

@@ -131,7 +131,7 @@ impl Connection {
         }
         match &mut self {
             Self::Socket(socket) => {
-                drop(timeout(CLOSE_WITHIN, close_socket(socket, collector)).await)
+                drop(timeout(CLOSE_WITHIN, close_socket(socket, collector)).await);
             }
             Self::Method(call) => return call.close(collector).await.err(),
             Self::Command { .. } | Self::Body(_) => {}
