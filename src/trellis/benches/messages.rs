@@ -174,8 +174,11 @@ impl Bench<'_> {
                 .output();
             let status = serde_json::from_slice(&status.expect("it starts").stdout);
             let status: serde_json::Value = status.unwrap_or_default();
-            let node = &status["nodes"][0];
-            if let Some((pid, url)) = node["pid"].as_u64().zip(node["endpoints"]["http"].as_str()) {
+            let node = &status[0]["nodes"][0];
+            let pid = node["instance"]
+                .as_str()
+                .and_then(|it| it.trim_start_matches("pid ").parse().ok());
+            if let Some((pid, url)) = pid.zip(node["endpoints"]["http"].as_str()) {
                 break (pid, url.to_owned());
             }
         };
