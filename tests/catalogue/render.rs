@@ -28,6 +28,7 @@ And 3 nodes are running
 - A word in braces is a [parameter](#parameters).
 - Text in parentheses is optional, and a slash separates alternatives.
 - A phrase that ends in a colon takes a table or a doc string below it.
+- Any phrase can begin with `in DB,`, and then runs in [that dependency](../how-to/dependencies.md#which-steps-accept-a-dependency).
 - Any phrase can follow `Given`, `When`, `Then`, `And` or `But`. The keyword matters only to [assertions that count from the last `When`](../explanation/effects.md).
 
 The paths, values and kinds of nodes in the examples depend on the application, so replace them with your own.";

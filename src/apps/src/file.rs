@@ -9,6 +9,7 @@ pub(crate) mod keys;
 pub(crate) mod kinds;
 pub(crate) mod lookup;
 mod named;
+pub(crate) mod needed;
 mod overrides;
 pub(crate) mod phrases;
 pub(crate) mod placement;
@@ -141,10 +142,10 @@ pub struct AppFile {
     node_values: BTreeMap<NodeName, Variables>,
     /// The environment variable of each secret.
     secrets: BTreeMap<String, String>,
-    /// The files of required applications; one node of each starts first.
+    /// The files of required applications; their clusters start first.
     pub needs: BTreeMap<String, PathBuf>,
-    /// The kind of each of those nodes that has one.
-    needed_kinds: BTreeMap<String, KindName>,
+    /// The nodes of each of those.
+    needed_nodes: BTreeMap<String, needed::NeededNodes>,
     phrases: Vec<WrittenPhrase>,
     known: Vocabulary,
     written: written::Written,
@@ -456,10 +457,10 @@ impl AppFile {
         self.is_serverless
     }
 
-    /// The kind as which the entry `name` of its `needs` starts.
+    /// The nodes of the entry `name` of its `needs`.
     #[doc(hidden)]
-    pub fn needed_kind(&self, name: &str) -> Option<&KindName> {
-        self.needed_kinds.get(name)
+    pub fn needed_nodes(&self, name: &str) -> Option<&needed::NeededNodes> {
+        self.needed_nodes.get(name)
     }
 
     /// The longest `answer_within` of the file and its kinds.

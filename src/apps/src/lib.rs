@@ -6,6 +6,7 @@
 mod file;
 mod node;
 
+pub use file::needed::NeededNodes;
 pub use file::{
     AppFile, BindingKey,
     chain::ChainTable,

@@ -60,7 +60,7 @@ pub trait Application: Send + Sync + 'static {
         None
     }
 
-    /// The application with the running nodes of its dependencies, by their names; `None` if it does not use their addresses.
+    /// The application with the running nodes of its dependencies, each with the name of its dependency; `None` if it does not use their addresses.
     fn with_dependencies(&self, nodes: &[(String, NodeHandle)]) -> Option<Arc<dyn Application>> {
         let _ = nodes;
         None

@@ -34,9 +34,14 @@ impl KindCounts {
 
     /// The kind of each of `nodes`, in their order.
     pub fn assign(&self, nodes: impl IntoIterator<Item = NodeName>) -> NodeKinds {
+        nodes.into_iter().zip(self.of_each_node()).collect()
+    }
+
+    /// The kind of the first node, of the second one, and so on.
+    #[doc(hidden)]
+    pub fn of_each_node(&self) -> impl Iterator<Item = KindName> {
         let counts = self.0.iter();
-        let kinds = counts.flat_map(|(count, kind)| std::iter::repeat_n(kind.clone(), *count));
-        nodes.into_iter().zip(kinds).collect()
+        counts.flat_map(|(count, kind)| std::iter::repeat_n(kind.clone(), *count))
     }
 }
 

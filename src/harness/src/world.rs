@@ -1,11 +1,13 @@
 //! The World: the state of one scenario, from its first step to its release.
 
+mod aim;
 mod app;
 mod apps;
 pub mod arguments;
 mod attempt;
 mod boot;
 mod chain;
+mod clusters;
 mod declared;
 mod definitions;
 mod dependencies;
@@ -33,6 +35,7 @@ mod verdict;
 mod window;
 
 use std::{
+    collections::BTreeMap,
     fmt, io,
     path::{Path, PathBuf},
     sync::Arc,
@@ -49,9 +52,10 @@ use trellis_sessions::{
 use self::{attempt::Attempt, extension::Extensions, running::RunningCluster};
 use crate::phrase::unsupported;
 
+pub(crate) use aim::{ClusterKey, aimed_text, split_step, split_text};
 pub use app::SuiteApp;
 pub(crate) use apps::SuiteApps;
-pub(crate) use boot::ALREADY_RUNNING;
+pub(crate) use boot::{ALREADY_RUNNING, started_by_needs};
 pub use declared::Declared;
 pub use definitions::{Definition, Definitions, Found};
 pub(crate) use dispatch::{begin_step, only_starts};
@@ -70,7 +74,9 @@ pub use scenario::ScenarioRef;
 pub(crate) use scenario::{ScenarioKey, retain_scenarios};
 pub(crate) use serial::{SERIAL, SerialLock};
 pub use shipped::Shipped;
-pub(crate) use suite::{PlannedSecret, ScenarioPlan, StepKey, Suite, attach_spec};
+pub(crate) use suite::{
+    PlannedDependency, PlannedSecret, ScenarioPlan, StepKey, Suite, attach_spec,
+};
 pub use verdict::{Passed, Verdict};
 pub(crate) use window::Windows;
 
@@ -113,6 +119,14 @@ pub struct TrellisWorld {
     sessions: Extensions,
     /// State of steps for the whole scenario.
     pub(crate) extensions: Extensions,
+    /// The cluster that the fields above describe: that of the current step.
+    current: ClusterKey,
+    /// Its application, if it is a dependency.
+    needed_app: Option<SuiteApp>,
+    /// The cluster that keeps the load of the current step.
+    of_load: ClusterKey,
+    /// The state of the other clusters.
+    parked: BTreeMap<ClusterKey, clusters::Parked>,
 }
 
 impl fmt::Debug for TrellisWorld {
@@ -149,6 +163,10 @@ impl TrellisWorld {
             public_chain: None,
             sessions: Extensions::default(),
             extensions: Extensions::default(),
+            current: None,
+            needed_app: None,
+            of_load: None,
+            parked: BTreeMap::new(),
         }
     }
 
@@ -214,11 +232,14 @@ impl TrellisWorld {
         }
     }
 
-    /// The application that the scenario uses.
+    /// The application that the scenario uses, or that of the dependency in which the current step runs.
     ///
     /// # Errors
     /// A name that is not registered.
     pub fn app(&self) -> StepResult<&SuiteApp> {
+        if let Some(app) = &self.needed_app {
+            return Ok(app);
+        }
         let described = self
             .draft
             .described

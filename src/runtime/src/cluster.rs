@@ -63,8 +63,10 @@ pub(crate) struct Inner {
     timeline: Timeline,
     pub(crate) logs: NodeLogs,
     pub(crate) dependencies: OnceLock<Vec<Cluster>>,
-    /// Its network, if it was started with support for faults.
-    pub(crate) links: Option<Arc<Links>>,
+    /// Set if it is a dependency.
+    pub(crate) name: OnceLock<NodeName>,
+    /// The network of all clusters of its scenario, if that was started with support for faults.
+    pub(crate) links: OnceLock<Arc<Links>>,
     /// Cloned by each start that runs in the background.
     pub(crate) pending_starts: Arc<()>,
     pub(crate) hooks: OperationHooks,
@@ -139,6 +141,7 @@ impl Cluster {
         let fleet = bootstrapped.fleet.as_ref();
         let network = fleet.and_then(|fleet| fleet.control().network());
         let network = network.or_else(|| kept.as_ref()?.lease.network());
+        let network = network.filter(|_| !timeline.is_of_dependency());
         let links = network.map(|network| Links::new(network, journal.clone(), timeline.clone()));
         let cluster = Self {
             inner: Opaque::new(Inner {
@@ -158,7 +161,8 @@ impl Cluster {
                 timeline,
                 logs,
                 dependencies: OnceLock::new(),
-                links,
+                name: OnceLock::new(),
+                links: links.map_or_default(OnceLock::from),
                 pending_starts: Arc::default(),
                 hooks: OperationHooks::default(),
                 supervision: SupervisionState::default(),
@@ -345,7 +349,7 @@ impl Cluster {
     pub async fn halt(&self) {
         // The tasks are cancelled after an interruption, and after an earlier call.
         if !self.inner.tasks.token().is_cancelled() {
-            if let Some(links) = &self.inner.links {
+            if let Some(links) = self.inner.links.get().filter(|_| self.name().is_none()) {
                 links.finish().await;
             }
             Box::pin(self.supervision().confirm_crash_points()).await;

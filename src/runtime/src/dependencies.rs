@@ -1,13 +1,32 @@
-//! A cluster together with its dependencies, each of which is a cluster of one node.
+//! A cluster together with its dependencies, each of which is a cluster too.
 
-use std::path::Path;
+use std::{path::Path, sync::Arc};
 
 use trellis_domain::NodeName;
 
 use crate::Cluster;
 
 impl Cluster {
-    /// The clusters that it needs, directly or not, in the order of their start.
+    /// The name by which steps call it, if it is a dependency.
+    #[doc(hidden)]
+    pub fn name(&self) -> Option<&NodeName> {
+        self.inner.name.get()
+    }
+
+    /// Gives a cluster that has just started its `name` and its `dependencies`, which get its network.
+    pub(crate) fn take_place(&self, name: Option<NodeName>, dependencies: Vec<Self>) {
+        if let Some(name) = name {
+            self.inner.name.get_or_init(|| name);
+        }
+        if let Ok(links) = self.links() {
+            for dependency in &dependencies {
+                dependency.inner.links.get_or_init(|| Arc::clone(links));
+            }
+        }
+        self.inner.dependencies.get_or_init(|| dependencies);
+    }
+
+    /// The clusters that it needs, directly or not, each after its own dependencies.
     #[doc(hidden)]
     pub fn dependencies(&self) -> &[Self] {
         self.inner.dependencies.get().map_or(&[], Vec::as_slice)

@@ -7,7 +7,10 @@ use std::{collections::BTreeMap, ops::RangeInclusive, time::Duration};
 
 use trellis_domain::NodeName;
 
-use crate::{Cluster, FaultKind, FaultPeriod, TimelineView};
+use crate::{
+    Cluster, FaultKind, FaultPeriod, TimelineView,
+    timeline::{Member, cuts::is_majority},
+};
 
 /// How long the other nodes may need to work without the victims of a fault, unless the application declares it.
 const FAILOVER: Duration = Duration::from_secs(15);
@@ -54,13 +57,15 @@ impl<'a> Excuses<'a> {
     pub fn of(self, node: &NodeName, symptom: Symptom) -> Option<&'a FaultPeriod> {
         self.0
             .open()
-            .find(|it| it.excuses(node, symptom) && !self.spares(it, node, u64::MAX))
+            .find(|it| self.covers(it, node, symptom, u64::MAX) && !self.spares(it, node, u64::MAX))
     }
 
     /// The same, or else the last such fault that has ended.
     pub fn last_of(self, node: &NodeName, symptom: Symptom) -> Option<&'a FaultPeriod> {
         let ended = self.0.faults().iter().filter(|it| {
-            it.end_us.is_some() && it.excuses(node, symptom) && !self.spares(it, node, it.begin_us)
+            it.end_us.is_some()
+                && self.covers(it, node, symptom, it.begin_us)
+                && !self.spares(it, node, it.begin_us)
         });
         self.of(node, symptom)
             .or_else(|| ended.max_by_key(|it| it.end_us))
@@ -69,7 +74,7 @@ impl<'a> Excuses<'a> {
     /// The members that may fail their clients until this open `fault` ends.
     pub fn excused_by(self, fault: &FaultPeriod) -> impl Iterator<Item = &'a NodeName> {
         let names = self.0.members().map(|it| &it.name);
-        let victims = names.filter(|it| fault.excuses(it, Symptom::Failure));
+        let victims = names.filter(move |it| self.covers(fault, it, Symptom::Failure, u64::MAX));
         victims.filter(move |it| !self.spares(fault, it, u64::MAX))
     }
 
@@ -90,7 +95,9 @@ impl<'a> Excuses<'a> {
 
     /// How long a cluster may need to serve again after a change.
     pub fn failover(self) -> Duration {
-        self.0.failover.unwrap_or(FAILOVER)
+        self.0
+            .failover
+            .unwrap_or(FAILOVER.max(self.0.failover_of_dependencies))
     }
 
     /// The begin of the first fault that explains the failure of a request which was under way during `span_us`. Without a `node`, any could have served it.
@@ -122,11 +129,41 @@ impl<'a> Excuses<'a> {
                 && (fault.begin_us >= before(self.failover())
                     || fault.end_us.is_some_and(|end_us| end_us <= since_us)
                     || node.is_some_and(|node| {
-                        fault.excuses(node, Symptom::Failure) && !self.spares(fault, node, since_us)
+                        self.covers(fault, node, Symptom::Failure, since_us)
+                            && !self.spares(fault, node, since_us)
                     })
                     || !self.left_majority_at(since_us, &count))
         });
         fault.map(|it| it.begin_us)
+    }
+
+    /// Whether `node` is a victim of `fault`, or lacks a dependency because of it.
+    fn covers(self, fault: &FaultPeriod, node: &NodeName, symptom: Symptom, at_us: u64) -> bool {
+        Self::are_given_by(fault, symptom)
+            && (fault.victims.contains(node)
+                || symptom != Symptom::Crash && self.disables_dependency(fault, symptom, at_us))
+    }
+
+    /// Whether `fault`, with the others of that time, leaves so little of a dependency that its clients may show `symptom`.
+    fn disables_dependency(self, fault: &FaultPeriod, symptom: Symptom, at_us: u64) -> bool {
+        let faults_of = |node: &NodeName| {
+            let node = node.clone();
+            let faults = self.0.during(at_us, at_us).chain([fault]);
+            faults.filter(move |it| it.weakens.contains(&node))
+        };
+        fault.weakens.iter().any(|weakened| {
+            let members = self.0.dependency_of(weakened);
+            let members = members
+                .filter(|member| faults_of(&member.name).all(|it| it.kind != FaultKind::Removal));
+            let is_out = |member: &Member| {
+                faults_of(&member.name).any(|it| Self::are_given_by(it, Symptom::Failure))
+            };
+            match symptom {
+                // Half of it may take over, as a standby does. So its clients must still show a success.
+                Symptom::Silence => is_majority(members, is_out),
+                _ => !is_majority(members, |it| !is_out(it)),
+            }
+        })
     }
 
     /// Whether `fault` only cuts `node`, which reaches a majority, from one that does not. That is no worse than an isolation of the other.
@@ -163,7 +200,7 @@ impl<'a> Excuses<'a> {
         able.retain(|node| {
             !faults
                 .iter()
-                .any(|it| it.link.is_none() && it.excuses(node, Symptom::Failure))
+                .any(|it| it.link.is_none() && self.covers(it, node, Symptom::Failure, at_us))
         });
         // One end of a cut link can go on with the other nodes. The end with more such links is given up.
         loop {
@@ -181,14 +218,6 @@ impl<'a> Excuses<'a> {
             };
             able.retain(|it| *it != lost);
         }
-    }
-}
-
-impl FaultPeriod {
-    fn excuses(&self, node: &NodeName, symptom: Symptom) -> bool {
-        let is_victim =
-            self.victims.contains(node) || self.is_of_dependency && symptom != Symptom::Crash;
-        is_victim && row(self.kind).0.contains(&symptom)
     }
 }
 

@@ -13,6 +13,7 @@ impl Cluster {
         facts: impl Fn(&O::Snapshot, &Backlog<O::Event>) -> Vec<Fact> + Send + Sync + 'static,
     ) {
         let (journal, observation) = (self.journal().clone(), observation.clone());
+        let dependency = self.name().cloned();
         let name = format!("record of {}", observation.name());
         // Runs to the end, so that the last snapshot is recorded too.
         self.tasks().rewindable().spawn_to_end(name, async move {
@@ -27,7 +28,16 @@ impl Cluster {
                         error: "there were too many at once".to_owned(),
                     });
                 }
-                journal.observe(|| facts(&seen.snapshot, &events));
+                journal.observe(|| {
+                    let mut facts = facts(&seen.snapshot, &events);
+                    // Otherwise the leaders of two clusters would look like one that keeps changing.
+                    if let Some(dependency) = &dependency {
+                        for fact in facts.iter_mut().filter(|it| it.node.is_none()) {
+                            fact.kind = format!("{} of {dependency}", fact.kind);
+                        }
+                    }
+                    facts
+                });
             }
         });
     }

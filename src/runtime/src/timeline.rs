@@ -1,12 +1,14 @@
 //! The timeline: the members and the faults of a cluster and its dependencies.
 //!
+//! Each cluster has its own, and enters its changes into those of the clusters that need it too.
 //! Operations write it before they return. Histories, workloads and invariants read it, and keep no copy.
 
-mod cuts;
+pub(crate) mod cuts;
 pub(crate) mod view;
 
-use std::{sync::Arc, time::Duration, time::Instant};
+use std::{iter, sync::Arc, time::Duration, time::Instant};
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use trellis_bootstrap::SharedInventory;
 use trellis_clock::Epoch;
@@ -18,21 +20,28 @@ pub use view::{FaultKind, FaultPeriod, Member, TimelineView};
 
 use crate::Journal;
 
-/// The timeline of a cluster. Cheap to clone; clones share it, and so do the clusters of its dependencies.
+/// The timeline of a cluster. Cheap to clone; clones share it.
 ///
 /// Its times are those of the [`Journal`]: microseconds since the attempt began.
 #[derive(Debug, Clone)]
 pub struct Timeline {
     journal: Journal,
-    view: watch::Sender<Arc<TimelineView>>,
-    /// Whether the nodes that are entered through this handle belong to a dependency.
-    is_dependency: bool,
+    view: SharedView,
+    /// Those of the clusters that need this one, directly or not. The last is that of the scenario's own cluster.
+    dependents: Vec<SharedView>,
+    /// Those of all dependencies of the scenario.
+    dependencies: Arc<Mutex<Vec<SharedView>>>,
+    /// Tells its nodes from those of other dependencies.
+    number: usize,
 }
+
+type SharedView = watch::Sender<Arc<TimelineView>>;
 
 /// A fault whose operation is under way. Dropping it ends the fault.
 pub(crate) struct Injection<'a> {
     timeline: &'a Timeline,
-    fault: Option<usize>,
+    /// Its index in each view, in the order of [`Timeline::change`].
+    indexes: Vec<Option<usize>>,
 }
 
 impl Timeline {
@@ -43,7 +52,9 @@ impl Timeline {
         Self {
             journal: journal.clone(),
             view: watch::Sender::new(Arc::new(view)),
-            is_dependency: false,
+            dependents: Vec::new(),
+            dependencies: Arc::default(),
+            number: 0,
         }
     }
 
@@ -90,24 +101,46 @@ impl Timeline {
         }
     }
 
-    /// The handle for the cluster of a dependency.
+    /// The timeline of a cluster that this one needs.
     pub(crate) fn for_dependency(&self) -> Self {
+        let own = Self::new(&self.journal);
+        let mut all = self.dependencies.lock();
+        all.push(own.view.clone());
         Self {
-            is_dependency: true,
-            ..self.clone()
+            dependents: iter::once(&self.view)
+                .chain(&self.dependents)
+                .cloned()
+                .collect(),
+            dependencies: Arc::clone(&self.dependencies),
+            number: all.len(),
+            ..own
         }
     }
 
+    pub(crate) fn is_of_dependency(&self) -> bool {
+        !self.dependents.is_empty()
+    }
+
     pub(crate) fn set_failover(&self, within: Duration) {
-        self.change(|view, _| view.failover = Some(within));
+        let can_fail_over = self.view().members().count() > 1;
+        self.change(|view, is_dependency, _| {
+            if !is_dependency {
+                view.failover = Some(within);
+            } else if can_fail_over {
+                view.failover_of_dependencies = view.failover_of_dependencies.max(within);
+            }
+        });
     }
 
     /// Enters the states of the nodes.
     pub(crate) fn follow(&self, inventory: &SharedInventory) {
         // Read under the lock, so that concurrent calls cannot enter older states after newer ones.
-        self.change(|view, now_us| {
+        self.change(|view, is_dependency, now_us| {
             for node in inventory.snapshot().nodes() {
-                view.enter_state(node.name(), &node.state, self.is_dependency, now_us);
+                if is_dependency {
+                    view.enter_dependency(node.name(), self.number);
+                }
+                view.enter_state(node.name(), &node.state, is_dependency, now_us);
             }
         });
     }
@@ -121,37 +154,43 @@ impl Timeline {
             impact.silences().then_some(FaultKind::Pause)
         };
         let announce = |kind| {
-            self.change(|view, now_us| {
-                let index = view.announce(kind, node, self.is_dependency, now_us)?;
+            self.change(|view, is_dependency, now_us| {
+                let index = view.announce(kind, node, is_dependency, now_us)?;
                 view.rename(index, &impact.announced_as.to_string());
                 Some(index)
             })
         };
         Injection {
             timeline: self,
-            fault: kind.and_then(announce),
+            indexes: kind.map_or_default(announce),
         }
     }
 
     /// Opens or ends a fault that the state of its node does not show.
     pub(crate) fn set(&self, kind: FaultKind, node: &NodeName, is_open: bool) {
-        self.change(|view, now_us| view.set(kind, node, self.is_dependency, is_open, now_us));
+        self.change(|view, is_dependency, now_us| {
+            // A node that joins may not be in the inventory yet.
+            if is_dependency {
+                view.enter_dependency(node, self.number);
+            }
+            view.set(kind, node, is_dependency, is_open, now_us);
+        });
         self.report_of_node(kind, node);
     }
 
     /// Opens or ends the declared fault `name`. Returns whether that is a change.
     pub(crate) fn set_declared(&self, name: &str, node: &NodeName, is_open: bool) -> bool {
-        let is_changed = self.change(|view, now_us| {
-            view.set_declared(name, node, self.is_dependency, is_open, now_us)
+        let changes = self.change(|view, is_dependency, now_us| {
+            view.set_declared(name, node, is_dependency, is_open, now_us)
         });
         self.report_of_node(FaultKind::Declared, node);
-        is_changed
+        changes.contains(&true)
     }
 
     /// Names the open downtime of `node` after its `cause`.
     pub(crate) fn explain_downtime(&self, node: &NodeName, cause: &str) {
-        self.change(|view, _| {
-            if let Some(index) = view.find(FaultKind::Downtime, node, self.is_dependency) {
+        self.change(|view, is_dependency, _| {
+            if let Some(index) = view.find(FaultKind::Downtime, node, is_dependency) {
                 view.rename(index, cause);
             }
         });
@@ -159,17 +198,22 @@ impl Timeline {
 
     /// Forgets the faults that have ended since `at_us`, for nodes that return to that time.
     pub(crate) fn rewind(&self, at_us: u64) {
-        self.change(|view, _| view.rewind(at_us));
+        self.change(|view, _, _| view.rewind(at_us));
     }
 
-    /// Opens those of `faults` that are new.
+    /// Opens those of `faults` that are new, also for each dependency that they concern.
     pub(crate) fn open_links(&self, faults: &[NetworkFault]) {
-        self.change(|view, now_us| view.open_links(faults, now_us));
+        self.change(|view, _, now_us| view.open_links(faults, now_us));
+        self.change_dependencies(|view, now_us| {
+            let concerning = faults.iter().filter(|it| view.is_concerned_by(it));
+            view.open_links(&concerning.cloned().collect::<Vec<_>>(), now_us);
+        });
     }
 
     /// Ends the faults of links that are not among `faults`.
     pub(crate) fn keep_links(&self, faults: &[NetworkFault]) {
-        self.change(|view, now_us| view.keep_links(faults, now_us));
+        self.change(|view, _, now_us| view.keep_links(faults, now_us));
+        self.change_dependencies(|view, now_us| view.keep_links(faults, now_us));
         self.report("network", None, |it| it.kind.is_of_links());
     }
 
@@ -204,10 +248,40 @@ impl Timeline {
         });
     }
 
-    fn change<T>(&self, change: impl FnOnce(&mut TimelineView, u64) -> T) -> T {
+    /// Changes its own view, and then that of each cluster to which it is a dependency.
+    fn change<T>(&self, mut change: impl FnMut(&mut TimelineView, bool, u64) -> T) -> Vec<T> {
+        let views = iter::once(&self.view).chain(&self.dependents).enumerate();
+        let results = views.map(|(index, shared)| {
+            let (result, changed) =
+                self.change_one(shared, |view, now_us| change(view, index > 0, now_us));
+            // Only the last view has all faults, so the event log has its numbers.
+            if index == self.dependents.len() {
+                self.journal.observe_timed(|| {
+                    let view = Arc::clone(&shared.borrow());
+                    let facts = changed.iter().filter_map(|it| view.faults()[*it].fact());
+                    facts.map(|it| Fact::new("fault", None, it)).collect()
+                });
+            }
+            result
+        });
+        results.collect()
+    }
+
+    fn change_dependencies(&self, change: impl Fn(&mut TimelineView, u64)) {
+        for shared in self.dependencies.lock().iter() {
+            self.change_one(shared, &change);
+        }
+    }
+
+    /// Also returns the indexes of the faults that have changed.
+    fn change_one<T>(
+        &self,
+        shared: &SharedView,
+        change: impl FnOnce(&mut TimelineView, u64) -> T,
+    ) -> (T, Vec<usize>) {
         let mut result = None;
         let mut changed = Vec::new();
-        self.view.send_if_modified(|view| {
+        shared.send_if_modified(|view| {
             let view = Arc::make_mut(view);
             let before = view.version();
             result = Some(change(view, self.now_us()));
@@ -215,30 +289,30 @@ impl Timeline {
             view.version() != before
         });
         changed.dedup();
-        self.journal.observe_timed(|| {
-            let view = self.view();
-            changed
-                .iter()
-                .filter_map(|index| view.faults()[*index].fact())
-                .map(|it| Fact::new("fault", None, it))
-                .collect()
-        });
-        result.expect("send_if_modified calls its closure once")
+        (
+            result.expect("send_if_modified calls its closure once"),
+            changed,
+        )
     }
 }
 
 impl Injection<'_> {
     /// The operation has succeeded, so the fault lasts until its node runs again.
     pub(crate) fn succeeded(mut self) {
-        self.fault = None;
+        self.indexes.clear();
     }
 }
 
 impl Drop for Injection<'_> {
     fn drop(&mut self) {
-        if let Some(fault) = self.fault {
-            self.timeline
-                .change(|view, now_us| view.withdraw(fault, now_us));
+        if self.indexes.iter().all(Option::is_none) {
+            return;
         }
+        let mut indexes = self.indexes.iter();
+        self.timeline.change(|view, _, now_us| {
+            if let Some(Some(index)) = indexes.next() {
+                view.withdraw(*index, now_us);
+            }
+        });
     }
 }

@@ -102,6 +102,24 @@ impl Observations {
         }
     }
 
+    /// Starts to observe the keys and the chain among `parts` of a `dependency`. Its values and the monitoring are shared with these observations.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_dependency(&self, dependency: &Cluster, parts: Observable) -> Self {
+        let chain = parts.chain.map(|(deployment, options)| {
+            ChainSession::new(deployment, dependency.clone(), options, parts.wallets)
+        });
+        Self {
+            values: self.values.of_cluster(dependency).clone(),
+            kv: parts
+                .kv
+                .map(|port| KvSession::new(port, dependency.clone())),
+            chain,
+            monitoring: self.monitoring.clone(),
+            checkpoints: Checkpoints::default(),
+        }
+    }
+
     /// Uses sessions that the caller has started in place of its own.
     #[doc(hidden)]
     pub fn set_sessions(&mut self, kv: Option<KvSession>, chain: Option<ChainSession>) {
@@ -213,7 +231,8 @@ impl Observations {
             chain.confirm_sync(true).await;
             chain.finish_finality().await;
         }
-        self.monitoring.note_dashboard()
+        let is_dependency = self.values.cluster().name().is_some();
+        (!is_dependency).then(|| self.monitoring.note_dashboard())?
     }
 
     /// A [checkpoint](Observations::checkpoint) before a step that concerns only the `awaited` nodes.

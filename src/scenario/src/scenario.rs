@@ -261,6 +261,10 @@ impl ScenarioBuilder {
             .flatten()
             .flat_map(Dependency::nodes)
             .collect();
+        let needed = app.iter().flat_map(|app| app.all_needed());
+        plan.needed = needed
+            .map(|it| (it.nodes.cluster, it.nodes.names))
+            .collect();
         let kinds = self.node_kinds(&nodes, &mut plan);
         let sources = self.sources(nodes, &mut plan);
         (plan.kinds, plan.wallets) = (kinds.clone(), self.wallets);

@@ -98,6 +98,12 @@ impl NodeValues {
             let inventory = needed.inventory().snapshot();
             let described = inventory.nodes().find_map(|node| app.needed_app(node));
             let without_file = || FileApp::without_file(needed.app().name().clone());
+            if let Some(within) = described
+                .as_ref()
+                .and_then(|it| it.file().failover_within())
+            {
+                needed.allow_failover(within);
+            }
             Self::new(described.unwrap_or_else(without_file), needed)
         });
         Self {
@@ -184,7 +190,12 @@ impl NodeValues {
     /// The values of the cluster that has the node `name`, which may be that of a dependency.
     #[doc(hidden)]
     pub fn of_node(&self, name: &NodeName) -> &Self {
-        let id = self.cluster.of_node(name).id();
+        self.of_cluster(self.cluster.of_node(name))
+    }
+
+    /// The values of `cluster`, which is its own or a dependency.
+    pub(crate) fn of_cluster(&self, cluster: &Cluster) -> &Self {
+        let id = cluster.id();
         self.needed
             .iter()
             .find(|it| it.cluster.id() == id)

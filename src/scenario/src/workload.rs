@@ -87,6 +87,8 @@ pub struct Plan {
     pub(crate) features: Vec<(String, ChainFeature)>,
     /// The nodes of the dependencies of the application.
     pub(crate) dependencies: Vec<NodeName>,
+    /// The same by the names of their clusters.
+    pub(crate) needed: Vec<(NodeName, Vec<NodeName>)>,
     /// The options of the chain, for applications that have one.
     pub chain: ChainOptions,
     /// How many outputs of wallets and the sponsor fit into its genesis block.
@@ -114,6 +116,7 @@ impl Plan {
             wallets: None,
             features: Vec::new(),
             dependencies: Vec::new(),
+            needed: Vec::new(),
             chain,
             genesis_outputs_max: u64::MAX,
             file: Arc::clone(without_file().file()),

@@ -138,6 +138,9 @@ impl Template {
         let lines = joined(random.iter().map(|it| it.line), ", ");
         random.retain(|it| line.is_none_or(|line| line == it.line));
         match (random.len(), &plans.problems) {
+            (1, _) if random[0].random_steps().any(|it| it.is_in_dependency) => Err(
+                "a search cannot shrink random faults that begin with `in ..,`; write `only on` and the name of the cluster instead".to_owned(),
+            ),
             (1, _) => Ok(random.remove(0)),
             // The random step itself may be malformed.
             (0, Some(problems)) => Err(format!(

@@ -7,9 +7,9 @@ use std::{
     time::Duration,
 };
 
-use trellis_apps::{AppFile, FileApp};
-use trellis_bootstrap::{Application, Deployer};
-use trellis_domain::{AppName, KindName, NodeName};
+use trellis_apps::{AppFile, FileApp, NeededNodes};
+use trellis_bootstrap::{Application, Deployer, FaultSupport};
+use trellis_domain::{AppName, KindName, ManagedNode, ScenarioSources, ScenarioSpec};
 use trellis_runtime::Dependency;
 
 use crate::{
@@ -104,23 +104,19 @@ impl ScenarioApp {
     }
 
     fn missing_as(&self, kind: Option<&KindName>, deployer: &dyn Deployer) -> BTreeSet<Program> {
-        let needed = self.needed.iter().flatten();
-        let mut missing: BTreeSet<Program> = needed
-            .flat_map(|(name, app)| app.missing_as(self.kind_of_needed(name, app), deployer))
-            .collect();
+        let mut missing = BTreeSet::new();
+        for Needed { app, nodes, .. } in self.needed() {
+            let kinds: BTreeSet<_> = nodes.names.iter().map(|it| nodes.kinds.get(it)).collect();
+            missing.extend(
+                kinds
+                    .into_iter()
+                    .flat_map(|kind| app.missing_as(kind, deployer)),
+            );
+        }
         let file = self.file.as_ref().map(FileApp::file);
         let file = kind.and_then(|kind| file?.kind(kind).ok()).or(file);
         missing.extend(lacking(file.map(|it| &**it), &self.programs, deployer));
         missing
-    }
-
-    /// An application in Rust that replaces a needed file has no kinds.
-    fn kind_of_needed(&self, name: &str, needed: &Self) -> Option<&KindName> {
-        self.file
-            .as_ref()?
-            .file()
-            .needed_kind(name)
-            .filter(|_| needed.file.is_some())
     }
 
     /// The same for the nodes of each kind of its file.
@@ -140,41 +136,91 @@ impl ScenarioApp {
     /// # Errors
     /// A dependency whose chain cannot be configured.
     pub fn dependencies(&self) -> StepResult<Vec<Dependency>> {
-        let dependency = |(name, app): (&String, &Self)| {
-            let mut options = ChainOptions::default();
-            options
-                .nodes
-                .insert(name.to_uppercase().parse::<NodeName>()?);
-            let application = match &app.chain {
-                Some(chain) => chain.deploy(&options)?.application(),
-                None => Arc::clone(&app.application),
-            };
-            Ok(Dependency {
-                name: name.clone(),
-                app: application,
-                kind: self.kind_of_needed(name, app).cloned(),
-                ready_within: app.ready_within(),
-                dependencies: app.dependencies()?,
-            })
-        };
-        self.needed.iter().flatten().map(dependency).collect()
+        self.needed().iter().map(Needed::dependency).collect()
     }
 
-    /// The nodes that it needs, directly or not, each with its application.
+    /// The entries of its `needs`.
     #[doc(hidden)]
-    pub fn needed_nodes(&self) -> Vec<(NodeName, &Self)> {
-        let mut nodes = Vec::new();
-        for (name, needed) in self.needed.iter().flatten() {
-            nodes.extend(needed.needed_nodes());
-            nodes.extend(name.to_uppercase().parse().map(|node| (node, needed)));
+    pub fn needed(&self) -> Vec<Needed<'_>> {
+        let entries = self.needed.iter().flatten().filter_map(|(name, app)| {
+            let mut nodes = self.file.as_ref()?.file().needed_nodes(name)?.clone();
+            // An application in Rust that replaces a needed file has no kinds.
+            if app.file.is_none() {
+                nodes.kinds.clear();
+            }
+            Some(Needed { name, app, nodes })
+        });
+        entries.collect()
+    }
+
+    /// The clusters that it needs, directly or not, each after its own dependencies.
+    #[doc(hidden)]
+    pub fn all_needed(&self) -> Vec<Needed<'_>> {
+        let mut all = Vec::new();
+        for needed in self.needed() {
+            all.extend(needed.app.all_needed());
+            all.push(needed);
         }
-        nodes
+        all
     }
 
     /// The time that its file gives its nodes to become ready.
     #[doc(hidden)]
     pub fn ready_within(&self) -> Option<Duration> {
         self.file.as_ref()?.file().stated_ready_within()
+    }
+}
+
+/// An entry of `needs`.
+pub struct Needed<'a> {
+    /// Its name in the file.
+    pub name: &'a str,
+    /// Its application.
+    pub app: &'a ScenarioApp,
+    /// Its cluster.
+    pub nodes: NeededNodes,
+}
+
+impl Needed<'_> {
+    /// Its cluster as its file describes it.
+    ///
+    /// # Errors
+    /// A chain that cannot be configured.
+    pub fn dependency(&self) -> StepResult<Dependency> {
+        let mut options = ChainOptions::default();
+        options.nodes.extend(self.nodes.names.iter().cloned());
+        let application = match &self.app.chain {
+            Some(chain) => chain.deploy(&options)?.application(),
+            None => Arc::clone(&self.app.application),
+        };
+        Ok(self.run_by(application, self.app.dependencies()?))
+    }
+
+    /// The same with an application and dependencies that the caller has configured.
+    pub fn run_by(&self, app: Arc<dyn Application>, dependencies: Vec<Dependency>) -> Dependency {
+        let sources = ScenarioSources::Managed {
+            nodes: self
+                .nodes
+                .names
+                .iter()
+                .cloned()
+                .map(ManagedNode::new)
+                .collect(),
+            external: Vec::new(),
+        };
+        let mut spec = ScenarioSpec::new(app.name().clone(), sources);
+        spec.ready_within = self.app.ready_within().unwrap_or(spec.ready_within);
+        Dependency {
+            name: self.name.to_owned(),
+            cluster: self.nodes.cluster.clone(),
+            app,
+            spec,
+            ready_within: None,
+            kinds: self.nodes.kinds.clone(),
+            data: None,
+            faults: FaultSupport::default(),
+            dependencies,
+        }
     }
 }
 

@@ -15,7 +15,7 @@ mod registry;
 mod tally;
 mod waiter;
 
-pub use app::ScenarioApp;
+pub use app::{Needed, ScenarioApp};
 pub use chain::{
     driver::{
         Absent, Accounts, ChainDriver, DriverWallets, Encoded, FUNDS_OF_NODE, Input, ProgramDriver,

@@ -162,8 +162,8 @@ impl AppRegistry {
         let apps = files.iter().map(|it| self.open(it));
         let apps: Vec<ScenarioApp> = apps.collect::<Result<_, _>>()?;
         let own: BTreeSet<PathBuf> = apps.iter().filter_map(|it| sources_of(it).next()).collect();
-        let needed = apps.iter().flat_map(ScenarioApp::needed_nodes);
-        let needed: BTreeSet<PathBuf> = needed.flat_map(|(_, it)| sources_of(it)).collect();
+        let needed = apps.iter().flat_map(ScenarioApp::all_needed);
+        let needed: BTreeSet<PathBuf> = needed.flat_map(|it| sources_of(it.app)).collect();
         let is_product = |app: &ScenarioApp| {
             let mut sources = sources_of(app);
             !sources.next().is_some_and(|it| needed.contains(&it))

@@ -1,5 +1,5 @@
 //! Lifecycle: These steps start, stop, kill, pause and restart nodes, and check their state.
-//! A step about one node also accepts [a dependency](../how-to/dependencies.md), such as `DB`.
+//! They also accept the nodes of [a dependency](../how-to/dependencies.md), such as `DB`.
 
 mod several;
 
@@ -13,7 +13,7 @@ use trellis_harness::{
     phrase::{
         Declaration,
         Effect::{self, AllowsAlarms, Does, DoesToAll, Overrides},
-        NodeRef, Reach, SnapshotEffect, Template, Topic, Within, require,
+        NodeRef, SnapshotEffect, Template, Topic, Within, require,
     },
     world::{Draft, TrellisWorld, Verdict, managed_nodes, member_nodes, names::ValueState},
 };
@@ -51,10 +51,6 @@ async fn start(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
         Some(name) => name.clone(),
         None => world.resolve(&node).await?,
     };
-    if world.is_dependency(&name) {
-        world.interruptible(world.cluster()?.start(&name)).await??;
-        return Ok(());
-    }
     start_nodes(world, slice::from_ref(&name)).await?;
     if world.cluster()?.supervision().may_refuse(&name)
         && world.cluster()?.node(&name)?.state.is_down()
@@ -228,7 +224,6 @@ async fn restart(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 /// When I restart NODE_2 with user config override "election-timeout" as "2000"
 /// ```
 #[phrase(
-    reaches(Reach::Members),
     effect = Does(Operation::PatchConfig, node.clone()),
     effect = Template::plain(&value),
     effect = Overrides(node.name().cloned(), path, value)

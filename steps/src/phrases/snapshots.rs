@@ -2,7 +2,7 @@
 
 use trellis_domain::{NodeName, Operation};
 use trellis_harness::{
-    phrase::{Declaration, Effect::Does, NodeRef, Reach, SnapshotEffect, Topic, Unknown},
+    phrase::{Declaration, Effect::Does, NodeRef, SnapshotEffect, Topic, Unknown},
     world::{TrellisWorld, managed_nodes, snapshots::SnapshotName},
 };
 use trellis_macros::phrase;
@@ -10,7 +10,7 @@ use trellis_sessions::StepResult;
 
 use super::lifecycle::{start_again, stop_one};
 
-const PHRASE: Declaration = Topic::Lifecycle.phrase().reaches(Reach::Members);
+const PHRASE: Declaration = Topic::Lifecycle.phrase();
 
 /// Saves the data folder of a node as a [snapshot](../how-to/chains.md#snapshots).
 /// If the node is up, Trellis stops it first and starts it again afterwards.

@@ -226,7 +226,7 @@ impl<'a> Checker<'a> {
             node_values: node_values.collect(),
             secrets: self.secrets(raw)?,
             needs: self.needs(raw)?,
-            needed_kinds: neighbours.needed_kinds(),
+            needed_nodes: neighbours.needed_nodes(),
             ports: own.ports,
             phrases: Vec::new(),
             known: later.known.clone(),

@@ -5,6 +5,8 @@ mod chain_driver;
 mod client;
 
 use std::{collections::BTreeMap, ops::Range, path::PathBuf, time::Duration};
+use trellis_domain::{KindCounts, KindName};
+use trellis_settings::Limit;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -183,15 +185,19 @@ pub(super) enum RawContent {
 #[serde(
     untagged,
     deny_unknown_fields,
-    expecting = "expected a file such as \"db.toml\", or { file = \"db.toml\", kind = \"primary\" }"
+    expecting = "expected a file such as \"db.toml\", or { file = \"db.toml\", nodes = 3 }, with `kind` or `kinds` as strings"
 )]
 pub(super) enum RawNeed {
     File(String),
     Long {
         /// The application file.
         file: String,
-        /// The kind as which its node starts.
+        /// The number of its nodes; 1 by default.
+        nodes: Option<usize>,
+        /// The kind as which all of them start.
         kind: Option<String>,
+        /// The number of nodes of each kind, such as "1 primary and 2 standby".
+        kinds: Option<String>,
     },
 }
 
@@ -484,11 +490,34 @@ impl RawNeed {
         }
     }
 
-    pub(super) fn kind(&self) -> Option<&str> {
-        match self {
-            Self::File(_) => None,
-            Self::Long { kind, .. } => kind.as_deref(),
+    /// The kind of each of its nodes.
+    pub(super) fn kinds(&self) -> Result<Vec<Option<KindName>>, String> {
+        let Self::Long {
+            nodes, kind, kinds, ..
+        } = self
+        else {
+            return Ok(vec![None]);
+        };
+        let checked = |count| match count {
+            0 => Err("a dependency needs at least 1 node".to_owned()),
+            _ => Limit::NODES.check(count).map_err(|error| error.to_string()),
+        };
+        let Some(kinds) = kinds else {
+            let kind = kind.as_deref().map(str::parse::<KindName>).transpose();
+            let kind = kind.map_err(|error| error.to_string())?;
+            return Ok(vec![kind; checked(nodes.unwrap_or(1))?]);
+        };
+        if nodes.is_some() || kind.is_some() {
+            return Err(
+                "`kinds` has the number and the kind of all nodes; remove `nodes` and `kind`"
+                    .to_owned(),
+            );
         }
+        let counts = kinds
+            .parse::<KindCounts>()
+            .map_err(|error| error.to_string())?;
+        checked(counts.nodes())?;
+        Ok(counts.of_each_node().map(Some).collect())
     }
 }
 

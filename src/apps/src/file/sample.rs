@@ -16,6 +16,7 @@ use trellis_requests::Variables;
 
 use super::raw::RawFile;
 use crate::file::{
+    needed::{self, NeededNodes},
     tls,
     variables::{self, Traits},
 };
@@ -44,7 +45,15 @@ pub(super) struct Outline {
 #[derive(Clone, Default)]
 pub(super) struct Neighbours {
     pub(super) kinds: Vec<Outline>,
-    pub(super) needs: BTreeMap<String, Outline>,
+    pub(super) needs: BTreeMap<String, NeededOutline>,
+}
+
+/// What templates see of an entry of `needs`.
+#[derive(Clone)]
+pub(super) struct NeededOutline {
+    pub(super) nodes: NeededNodes,
+    /// That of each node.
+    pub(super) outlines: Vec<Outline>,
 }
 
 /// The variables of a node like `own`. With `has_outputs`, the `init` of other nodes has run.
@@ -65,7 +74,11 @@ pub(super) fn variables(
     let secrets = raw.secrets.keys();
     let secrets = secrets.map(|name| (name.clone(), Value::from("secret")));
     let needs = others.needs.iter();
-    let needs = needs.map(|(name, outline)| (name.clone(), peers(outline).remove(0)));
+    let needs = needs.map(|(name, needed)| {
+        let node = |outline: &Outline| (outline.kind.clone(), peers(outline).remove(0));
+        let nodes: Vec<_> = needed.outlines.iter().map(node).collect();
+        (name.clone(), needed::variable(&nodes))
+    });
     let kinds = others.kinds.iter();
     let kinds = kinds.filter_map(|it| Some((it.kind.as_ref()?.to_string(), peers(it).into())));
     let variables = [

@@ -25,6 +25,8 @@ pub(super) struct Vocabulary {
     values: Vec<String>,
     pub(super) secrets: Vec<String>,
     needs: Vec<String>,
+    /// Those of `needs` that have several nodes.
+    clusters: Vec<String>,
     kinds: Vec<String>,
     /// The names of the outputs of `init`.
     pub(super) outputs: Vec<String>,
@@ -47,11 +49,15 @@ pub(super) struct Unknown {
 impl Vocabulary {
     pub(super) fn of(raw: &RawFile) -> Self {
         let of_nodes = raw.nodes.values().flat_map(|node| node.values.keys());
+        let needs = raw.needs.iter();
+        let clusters =
+            needs.filter(|(_, need)| need.get_ref().kinds().is_ok_and(|it| it.len() > 1));
         Self {
             ports: raw.ports.keys().cloned().collect(),
             values: raw.values.keys().chain(of_nodes).cloned().collect(),
             secrets: raw.secrets.keys().cloned().collect(),
             needs: raw.needs.keys().cloned().collect(),
+            clusters: clusters.map(|(name, _)| name.clone()).collect(),
             kinds: raw.kinds.keys().cloned().collect(),
             outputs: raw.outputs().cloned().collect(),
             results: Vec::new(),
@@ -100,6 +106,17 @@ impl Vocabulary {
             "node" => return self.unknown_of_node(name, member, parts.next()),
             "values" => &self.values,
             "secrets" => &self.secrets,
+            "needs" if self.clusters.iter().any(|it| it == member) => {
+                let part = parts.next().filter(|it| !["nodes", "kinds"].contains(it))?;
+                return Some(Unknown {
+                    message: format!(
+                        "`needs.{member}` has several nodes, so `{name}` could mean any of them"
+                    ),
+                    help: format!(
+                        "list them with `needs.{member}.nodes`, or choose one with `needs.{member}.nodes[0].{part}`"
+                    ),
+                });
+            }
             "needs" => &self.needs,
             "kinds" => &self.kinds,
             "app" => return nearest(name, member, ["dir"].into_iter()),

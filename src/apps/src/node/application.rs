@@ -203,12 +203,13 @@ impl FileApp {
             &nodes.collect::<Vec<_>>(),
             self.file.kinds(),
         ));
-        let needs = self.cluster.needs.iter();
-        let needs = needs.map(|(name, node)| (name, needed_variable(node)));
         let own = variables::of_plan(node, &self.cluster.traits(&node.name));
         variables.insert("node".to_owned(), own);
         variables.insert("cluster".to_owned(), Value::from(node.network.as_str()));
-        variables.insert("needs".to_owned(), variables::table(needs));
+        variables.insert(
+            "needs".to_owned(),
+            self.cluster.needs_variable(needed_variable),
+        );
         let mut cfgsync = Some(variables::sample_of_cfgsync());
         if self.logs.is_some() {
             variables.extend(self.cluster.tls_variable());

@@ -256,6 +256,21 @@ impl ClusterState {
         Some(("values".to_owned(), values))
     }
 
+    /// `needs`, in which each node is what `variable` makes of it.
+    pub(crate) fn needs_variable(&self, variable: fn(&NodeHandle) -> Value) -> Value {
+        let mut clusters = BTreeMap::<&String, Vec<_>>::new();
+        for (name, node) in &self.needs {
+            clusters
+                .entry(name)
+                .or_default()
+                .push((node.kind.clone(), variable(node)));
+        }
+        let clusters = clusters.into_iter();
+        variables::table(
+            clusters.map(|(name, nodes)| (name, crate::file::needed::variable(&nodes))),
+        )
+    }
+
     /// The variables of requests and commands that are the same for all nodes.
     pub(crate) fn shared_variables(&self) -> Variables {
         let Some(inventory) = self.inventory() else {
@@ -272,11 +287,7 @@ impl ClusterState {
             .map(|it| (it.kind.clone(), self.node_variable(it)))
             .collect();
         let mut variables = variables::of_cluster(&nodes, self.file.kinds());
-        let needs = self
-            .needs
-            .iter()
-            .map(|(name, node)| (name, node_variable(node)));
-        variables.insert("needs".to_owned(), variables::table(needs));
+        variables.insert("needs".to_owned(), self.needs_variable(node_variable));
         variables.extend(self.tls_variable());
         let states = self.nodes.lock();
         let mut plans = states.values().filter_map(|it| it.configured.as_ref());
@@ -298,7 +309,7 @@ pub(crate) fn node_variable(node: &NodeHandle) -> Value {
     }
 }
 
-/// An entry of `needs`, with the addresses that other nodes use.
+/// A node of `needs`, with the addresses that other nodes use.
 pub(crate) fn needed_variable(node: &NodeHandle) -> Value {
     let cluster = node.context.get::<ClusterState>();
     let traits = cluster.map_or_default(|it| it.traits(node.name()));

@@ -27,7 +27,9 @@ use super::{
 };
 use crate::{
     phrase::{Effect, Index, Reads, Recorded, Trie, compile, parsed_steps, required_words},
-    world::{Definition, Definitions, Expansion, Found, InnerStep, arguments::Variable},
+    world::{
+        Definition, Definitions, Expansion, Found, InnerStep, arguments::Variable, split_text,
+    },
 };
 
 /// The most steps that one phrase stands for.
@@ -291,6 +293,7 @@ impl OwnPhrases {
     }
 
     fn definition_of(&self, text: &str) -> Result<&'static Definition, String> {
+        let text = split_text(text).1;
         match Definitions::get().find(text) {
             Found::One(definition, _) => Ok(definition),
             Found::Ambiguous(_) => Err(format!("has the ambiguous step {text:?}")),

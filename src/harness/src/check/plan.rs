@@ -1,9 +1,11 @@
 //! Plans: simulates the steps of a scenario to find its requirements and refused operations.
 
 pub(super) mod against;
+mod aim;
 mod answers;
 mod chains;
 mod checkpoints;
+mod clusters;
 mod companions;
 mod dependencies;
 mod described;
@@ -22,6 +24,7 @@ mod subjects;
 use std::{
     borrow::Cow,
     collections::{BTreeSet, HashMap},
+    rc::Rc,
 };
 
 use cucumber::gherkin::Step;
@@ -41,10 +44,13 @@ use super::{
 };
 use crate::{
     phrase::{
-        Effect, Meaning, NodeRef, PlannedStep, SnapshotEffect, StepArguments, StepRole,
-        already_in_cluster, lacks_stub,
+        Effect, Meaning, NodeRef, PlannedStep, RandomFaults, SnapshotEffect, StepArguments,
+        StepRole, already_in_cluster, lacks_stub,
     },
-    world::{Definition, Found, ScenarioPlan, ScenarioRef, StepKey, SuiteApp, Windows},
+    world::{
+        ClusterKey, Definition, Found, ScenarioPlan, ScenarioRef, StepKey, SuiteApp, Windows,
+        aimed_text, split_step,
+    },
 };
 
 /// The simulated state of a scenario's cluster.
@@ -64,9 +70,10 @@ struct Planner<'a> {
     down: BTreeSet<NodeName>,
     /// Nodes that were configured before they were declared, with the step.
     configured: Vec<(NodeName, Step)>,
-    focus: dependencies::Focus,
-    /// Whether a step has isolated a node.
-    has_isolated: bool,
+    clusters: clusters::Clusters,
+    aim: aim::Aim,
+    /// The cluster of the node that a step has isolated last.
+    isolated_in: Option<ClusterKey>,
     has_victim: bool,
     /// Whether a step has run a program or the user's code, which may have written files.
     may_have_files: bool,
@@ -95,6 +102,14 @@ struct Planner<'a> {
     plan: ScenarioPlan,
 }
 
+/// A step that has a definition.
+#[derive(Clone)]
+struct Defined {
+    definition: &'static Definition,
+    /// The cluster that keeps what it starts, or whose work it judges.
+    cluster: ClusterKey,
+}
+
 /// Finds the problems and the requirements of a scenario.
 pub(crate) fn plan(
     loaded: &LoadedFeature,
@@ -115,8 +130,9 @@ pub(crate) fn plan(
         described: None,
         down: BTreeSet::new(),
         configured: Vec::new(),
-        focus: dependencies::Focus::default(),
-        has_isolated: false,
+        clusters: clusters::Clusters::default(),
+        aim: aim::Aim::default(),
+        isolated_in: None,
         has_victim: false,
         may_have_files: false,
         open_faults: Vec::new(),
@@ -140,6 +156,7 @@ pub(crate) fn plan(
         planner.step_number += 1;
         planner.plan.steps.push(Vec::new());
         planner.windows.begin_step(step);
+        planner.clusters.needed = planner.needed_clusters(lookup);
         if let Some(inner) = planner.plan_own_phrase(step, lookup) {
             defined.extend(inner.into_iter().map(|(it, step)| (it, Cow::Owned(step))));
             continue;
@@ -149,10 +166,11 @@ pub(crate) fn plan(
             None => planner.snapshots.follow(SnapshotEffect::Unknown, step),
         }
     }
-    let defined: Vec<_> = defined.iter().map(|(it, step)| (*it, &**step)).collect();
+    let defined: Vec<_> = defined.iter().map(|(it, step)| (it, &**step)).collect();
     planner.check_companions(&defined);
     planner.check_damage_is_read();
     planner.plan_checkpoints();
+    planner.check_dependencies(lookup);
     planner.check_overrides(&mut lookup.samples);
     planner.check_chain_options(&mut lookup.refusals);
     planner.check_snapshots(&mut lookup.snapshots);
@@ -161,9 +179,18 @@ pub(crate) fn plan(
 
 impl Planner<'_> {
     /// Applies the effects of `step`, and returns its definition if it has one.
-    fn step(&mut self, step: &Step, lookup: &mut Lookup) -> Option<&'static Definition> {
+    fn step(&mut self, step: &Step, lookup: &mut Lookup) -> Option<Defined> {
         if self.loaded.unfilled.contains(&step.position.line) {
             self.uncertain = true;
+            return None;
+        }
+        self.clusters.needed = self.needed_clusters(lookup);
+        let (named, step) = split_step(step);
+        let step = &*step;
+        if named
+            .as_ref()
+            .is_some_and(|it| !self.check_cluster(it, step))
+        {
             return None;
         }
         let (definition, values) = match lookup.find(step) {
@@ -178,21 +205,53 @@ impl Planner<'_> {
                 return None;
             }
         };
-        self.check_subjects(definition, step);
-        let values = &values;
-        self.focus = self.focus_of(definition, values);
-        self.check_kinds(definition, values, step);
-        let arguments = StepArguments { step, values };
+        let arguments = StepArguments {
+            step,
+            values: &values,
+        };
         let meaning = definition.meaning(&arguments);
-        if let Ok(meaning) = &meaning {
+        self.aim(
+            &named,
+            definition,
+            &values,
+            meaning.as_ref().unwrap_or(&Meaning::default()),
+        );
+        let cluster = if definition.keeps_load() {
+            named
+        } else {
+            self.clusters.current.clone()
+        };
+        self.follow_step(definition, &arguments, meaning);
+        self.end_aim();
+        Some(Defined {
+            definition,
+            cluster,
+        })
+    }
+
+    /// Applies the effects of a step in the current cluster.
+    fn follow_step(
+        &mut self,
+        definition: &Definition,
+        arguments: &StepArguments<'_>,
+        mut meaning: Result<Meaning, String>,
+    ) {
+        let step = arguments.step;
+        self.check_subjects(definition, step);
+        self.check_kinds(definition, arguments.values, step);
+        if let Ok(meaning) = &mut meaning {
+            if self.refuse_setup(meaning, step) {
+                return;
+            }
+            self.spread_random_faults(meaning);
             self.plan_role(definition, meaning, step);
             self.follow_faults(&meaning.effects, step);
-            self.plan_marks(definition, meaning, &arguments);
+            self.follow_isolation(&meaning.effects);
+            self.plan_marks(definition, meaning, arguments);
             if let Some(against) = &self.facts.against
                 && self.plan_against(against, &meaning.effects, step)
             {
-                self.focus = dependencies::Focus::default();
-                return Some(definition);
+                return;
             }
         }
         if !definition.is_shipped() {
@@ -212,9 +271,7 @@ impl Planner<'_> {
                     self.check_upload(path, step);
                 }
                 for effect in meaning.effects {
-                    if self.focus.app.is_none() {
-                        self.snapshots.follow_cluster(&effect);
-                    }
+                    self.snapshots.follow_cluster(&effect);
                     self.effect(effect, step);
                 }
             }
@@ -224,17 +281,49 @@ impl Planner<'_> {
                 self.problem(step, format!("malformed step: {message}"), Some(help));
             }
         }
-        self.focus = dependencies::Focus::default();
-        Some(definition)
+    }
+
+    /// Makes the checks that follow the last step for each dependency in which a step has run.
+    fn check_dependencies(&mut self, lookup: &mut Lookup) {
+        let all = Rc::clone(&self.clusters.needed);
+        let used = self.clusters.used();
+        for needed in all.iter().filter(|it| used.contains(&it.nodes.cluster)) {
+            self.turn_to(&Some(needed.nodes.cluster.clone()));
+            let (samples, refusals) = &mut *needed.caches.borrow_mut();
+            self.check_overrides(samples);
+            self.check_chain_options(refusals);
+            self.check_snapshots(&mut lookup.snapshots);
+            self.check_configured();
+            let nodes = &self.plan.nodes | &self.managed;
+            if let Some(planned) = self.planned_dependency() {
+                planned.nodes = nodes;
+            }
+        }
+        self.end_aim();
+    }
+
+    /// Refuses the nodes that were configured, and that no step has started.
+    fn check_configured(&mut self) {
+        for (name, step) in std::mem::take(&mut self.configured) {
+            self.mention(&NodeRef::Named(name), &step);
+        }
     }
 
     fn plan_role(&mut self, definition: &Definition, meaning: &Meaning, step: &Step) {
-        let declared = definition.declaration.and_then(|it| it.role);
+        let cluster = self.clusters.current.as_ref();
+        // A search knows the clients and the data of the scenario's own cluster only.
+        let declared = definition
+            .declaration
+            .and_then(|it| it.role)
+            .filter(|_| cluster.is_none());
         let planned = PlannedStep {
-            text: step.value.clone(),
+            text: cluster.map_or_else(|| step.value.clone(), |it| aimed_text(it, &step.value)),
             role: declared.or(definition.is_assertion.then_some(StepRole::Claims)),
             faults: meaning.effects.iter().find_map(|it| match it {
-                Effect::InjectsRandom(faults) => Some(faults.clone()),
+                Effect::InjectsRandom(faults) => Some(RandomFaults {
+                    is_in_dependency: cluster.is_some(),
+                    ..faults.clone()
+                }),
                 _ => None,
             }),
         };
@@ -326,10 +415,9 @@ impl Planner<'_> {
             Effect::QueriesMetrics => self.require_prometheus(step),
             Effect::Reads(reads) => self.check_reads(&reads, step),
             Effect::Recalls(kind, name) => self.recall(kind, &name, step),
-            // The checkpoints and the windows follow these.
-            Effect::Ends(_) | Effect::ReadsAbsence(_) | Effect::Claims(_) => {}
+            // `follow_step` has handled these, together with the other effects of their step.
+            Effect::Ends(_) | Effect::ReadsAbsence(_) | Effect::Claims(_) | Effect::Isolates => {}
             Effect::AllowsAlarms => self.plan.last_allowance = self.step_number,
-            Effect::Isolates => self.has_isolated = true,
             Effect::ChoosesVictim => {
                 self.has_victim = true;
                 self.plan.uses_keys = true;
@@ -350,7 +438,6 @@ impl Planner<'_> {
             Effect::NamesTransactions => self.names.has_transactions = true,
             Effect::CountsTransactions => self.require_transactions(step),
             Effect::Kind(effect) => self.plan_kinds(effect, step),
-            Effect::Snapshot(_) if self.focus.app.is_some() => {}
             Effect::Snapshot(effect) => self.snapshots.follow(effect, step),
             Effect::Chain(effect) => self.plan_chain(effect, step),
         }
@@ -364,6 +451,16 @@ impl Planner<'_> {
             let help = format!("known applications: {}", known.join(", "));
             self.problem(step, message, Some(help));
         }
+        let is_first_cluster = self.plan.nodes.is_empty();
+        let is_other = self.app_facts().is_none_or(|it| it.name != app);
+        if is_first_cluster && is_other && !self.clusters.used().is_empty() {
+            let message = "an earlier step is about a dependency of another application".to_owned();
+            self.problem(
+                step,
+                message,
+                Some("move this step to the beginning".to_owned()),
+            );
+        }
         self.app = Some(app);
     }
 
@@ -372,7 +469,13 @@ impl Planner<'_> {
         self.follow_damage(Operation::Start, Some(&name), step);
         if self.described.is_some() {
             self.mention(&NodeRef::Named(name), step);
-        } else if !self.knows(&name) && self.focus.app.is_none() {
+        } else if (self.has_started()
+            || self.clusters.current.is_some()
+            || self.borrowed.is_attached())
+            && self.is_name_of_other(&name)
+        {
+            self.mention(&NodeRef::Named(name), step);
+        } else if !self.knows(&name) && !self.nodes_of(&self.clusters.current).contains(&name) {
             self.begin(step);
             self.declare(name, step);
         }
@@ -407,9 +510,7 @@ impl Planner<'_> {
 
     /// The plan, after the steps.
     fn finish(mut self) -> ScenarioPlan {
-        for (name, step) in std::mem::take(&mut self.configured) {
-            self.mention(&NodeRef::Named(name), &step);
-        }
+        self.check_configured();
         self.check_opt_in_names();
         let line = self.target.scenario.position.line;
         let at = |message: String| Problem::new(&self.loaded.text, line, message);

@@ -24,6 +24,7 @@ use super::{StepRole, topic::Topic};
 
 /// The properties of a shipped phrase.
 #[must_use]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Declaration {
     pub(crate) topic: Topic,
     /// A subject that the application must support besides that of the topic.
@@ -37,6 +38,7 @@ pub struct Declaration {
     /// The companions that other phrases may require, and that this one is.
     pub counts_as: &'static [Companion],
     pub(crate) reach: Reach,
+    pub(crate) is_of_load: bool,
     pub(crate) is_variant: bool,
     pub(crate) is_passive: bool,
     pub(crate) ends_windows: bool,
@@ -47,15 +49,13 @@ pub struct Declaration {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Companion(pub &'static [&'static str]);
 
-/// What a phrase does with the node of a dependency, such as `DB`.
+/// What a phrase does with a node of another cluster, such as `DB`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
     /// It runs in the cluster of that node, with its application file.
     NamedNode,
-    /// It accepts that node, and runs in the cluster of the scenario.
+    /// It accepts the nodes of all clusters, and stays in its own.
     AllClusters,
-    /// It refuses that node.
-    Members,
 }
 
 /// Where a companion must be.
@@ -80,10 +80,8 @@ impl Topic {
             chain_features: &[],
             companions: &[],
             counts_as: &[],
-            reach: match self {
-                Self::Values | Self::Lifecycle | Self::Faults => Reach::NamedNode,
-                Self::Cluster | Self::KeyValue | Self::Chains | Self::Sources => Reach::Members,
-            },
+            reach: Reach::NamedNode,
+            is_of_load: false,
             is_variant: false,
             is_passive: false,
             ends_windows: false,
@@ -129,7 +127,13 @@ impl Declaration {
         self
     }
 
-    /// It treats dependencies differently from the other phrases of its topic.
+    /// It starts or judges load. That belongs to the cluster after `in`, also if the step names a node of a dependency.
+    pub const fn of_load(mut self) -> Self {
+        self.is_of_load = true;
+        self
+    }
+
+    /// It treats the nodes of other clusters in this way.
     pub const fn reaches(mut self, reach: Reach) -> Self {
         self.reach = reach;
         self

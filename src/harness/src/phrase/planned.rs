@@ -58,6 +58,8 @@ pub struct RandomFaults {
     pub duration: Duration,
     /// Whether the step names the nodes that they may hit.
     pub has_scope: bool,
+    /// Whether they hit a dependency that the step begins with, as in `in DB, `.
+    pub is_in_dependency: bool,
     /// Whether a majority of the nodes always stays without a fault.
     pub spares_majority: bool,
 }

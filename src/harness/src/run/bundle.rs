@@ -352,11 +352,7 @@ impl Bundle {
 /// The files of the project that the scenario and its applications name. An installed program or another absolute path is no part of it.
 fn named_files(app: &SuiteApp, plan: &ScenarioPlan, feature: &Path) -> BTreeSet<PathBuf> {
     let mut named = plan.cluster_files.clone();
-    let needed = app
-        .inner
-        .needed_nodes()
-        .into_iter()
-        .map(|(_, needed)| needed);
+    let needed = app.inner.all_needed().into_iter().map(|it| it.app);
     let texts = fs::read_to_string(feature).into_iter();
     let texts: Vec<String> = texts.chain(plan.file_texts.iter().cloned()).collect();
     for file in needed.chain([&app.inner]).filter_map(|it| it.file.as_ref()) {

@@ -7,7 +7,7 @@ use trellis_report::{Event, StepDefinition, StepMatch};
 
 use crate::{
     phrase::compile,
-    world::{Definition, Definitions, Expansion, Found, ScenarioPlan, ScenarioRef},
+    world::{Definition, Definitions, Expansion, Found, ScenarioPlan, ScenarioRef, split_text},
 };
 
 /// Makes the events that say which definitions the steps of a run match.
@@ -56,7 +56,7 @@ impl StepMatcher {
     }
 
     fn find(&mut self, text: &str, events: &mut Vec<Event>) -> Option<StepMatch> {
-        let Found::One(definition, _) = Definitions::get().find(text) else {
+        let Found::One(definition, _) = Definitions::get().find(split_text(text).1) else {
             return None;
         };
         Some(self.matched(recorded(definition), definition.regex(), text, events))
@@ -74,10 +74,17 @@ impl StepMatcher {
                 == (definition.line, &definition.pattern, &definition.file)
         };
         let id = self.defined.iter().position(is_it);
+        let rest = Some(text)
+            .filter(|it| regex.is_match(it))
+            .unwrap_or_else(|| split_text(text).1);
+        let offset = text.len() - rest.len();
+        let arguments = arguments(regex, rest).into_iter();
         let found = StepMatch {
             definition: id.unwrap_or(self.defined.len()),
             text_bytes: text.len(),
-            arguments: arguments(regex, text),
+            arguments: arguments
+                .map(|it| it.start + offset..it.end + offset)
+                .collect(),
         };
         if id.is_none() {
             definition.id = found.definition;

@@ -107,11 +107,7 @@ impl SuiteApp {
 
     /// The programs and other files that its file and those of its dependencies name.
     pub(crate) fn named_files(&self) -> BTreeSet<PathBuf> {
-        let needed = self
-            .inner
-            .needed_nodes()
-            .into_iter()
-            .map(|(_, needed)| needed);
+        let needed = self.inner.all_needed().into_iter().map(|it| it.app);
         let files = needed
             .chain([&self.inner])
             .filter_map(|it| it.file.as_ref());

@@ -2,7 +2,7 @@
 
 use std::{
     path::PathBuf,
-    sync::{Arc, OnceLock, Weak},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -58,8 +58,6 @@ pub struct StepsSoFar {
     pub random: usize,
     /// How long the current step has waited for nodes to have their roles.
     pub(crate) role_wait: watch::Sender<Duration>,
-    /// The node in whose cluster the current step runs.
-    pub(super) focus: Weak<NodeName>,
     /// The node of the last `I isolate`.
     pub isolated: Option<NodeName>,
     pub victim: Option<super::Victim>,

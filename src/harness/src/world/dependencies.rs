@@ -1,80 +1,118 @@
-//! Dependencies: a step that names the node of one, such as `DB`, runs in the cluster of that node.
-//!
-//! So a phrase needs no code for them. While its step runs, the World gives it the cluster, the values and the logs of the dependency.
+//! Starts the dependencies of a cluster as the steps have described them, and observes those that steps ask about.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
 
 use trellis_domain::NodeName;
-use trellis_runtime::Cluster;
-use trellis_scenario::NodeValues;
-use trellis_sessions::StepResult;
+use trellis_runtime::Dependency;
+use trellis_scenario::Observable;
+use trellis_sessions::{Needed, ScenarioApp, StepResult};
 
-use super::{Definition, TrellisWorld};
-use crate::phrase::{NodeRef, NodesRef, Reach};
+use super::{TrellisWorld, boot::Prepared};
 
-impl Definition {
-    /// A user's step finds the cluster of its node with [`TrellisWorld::locate`].
-    pub(crate) fn reach(&self) -> Reach {
-        self.declaration.map_or(Reach::AllClusters, |it| it.reach)
-    }
-
-    /// The node in whose cluster a step with these `values` runs.
-    pub(crate) fn focus(&self, values: &[String]) -> Option<NodeRef> {
-        if self.reach() != Reach::NamedNode {
-            return None;
-        }
-        self.parameters()
-            .zip(values)
-            .find_map(|(parameter, value)| match parameter {
-                "node" => value.parse().ok(),
-                "nodes" => value.parse::<NodesRef>().ok()?.node(),
-                _ => None,
-            })
-    }
-}
+/// What is needed to observe each dependency once it runs.
+pub(super) type PreparedDependencies = BTreeMap<NodeName, Prepared>;
 
 impl TrellisWorld {
-    /// Turns to the cluster of `node` until the result is dropped, which also happens if its step is cancelled.
-    pub(super) fn focus_on(&mut self, node: Option<NodeRef>) -> Option<Arc<NodeName>> {
-        let name = Arc::new(self.name_of(&node?)?.clone());
-        self.attempt.steps.focus = Arc::downgrade(&name);
-        Some(name)
+    /// The dependencies of `app`, directly or not.
+    pub(super) async fn plan_dependencies(
+        &mut self,
+        app: &ScenarioApp,
+        prepared: &mut PreparedDependencies,
+    ) -> StepResult<Vec<Dependency>> {
+        let mut planned = Vec::new();
+        for needed in app.needed() {
+            let own = Box::pin(self.plan_dependencies(needed.app, prepared)).await?;
+            let name = &needed.nodes.cluster;
+            // Two dependencies may each need a cluster of the same name. The check lets no step name it.
+            if prepared.contains_key(name) {
+                let dependency = needed.dependency()?;
+                planned.push(Dependency {
+                    dependencies: own,
+                    ..dependency
+                });
+                continue;
+            }
+            self.add_dependency(&needed);
+            let mut world = self.turn_to(&Some(name.clone()));
+            let (dependency, parts) = world.plan_dependency(&needed, own).await?;
+            planned.push(dependency);
+            prepared.insert(name.clone(), parts);
+        }
+        Ok(planned)
     }
 
-    /// The values of the cluster in which the current step runs.
-    pub(super) fn focused_values(&self) -> StepResult<&NodeValues> {
-        let values = self.observations()?.values();
-        let focus = self.attempt.steps.focus.upgrade();
-        Ok(focus.map_or(values, |name| values.of_node(&name)))
+    /// The current cluster, which is `needed`.
+    async fn plan_dependency(
+        &mut self,
+        needed: &Needed<'_>,
+        own: Vec<Dependency>,
+    ) -> StepResult<(Dependency, Prepared)> {
+        let names = needed.nodes.names.clone();
+        let mut prepared = self.prepare_cluster(&names).await?;
+        let app = prepared.application.clone();
+        let mut spec = self.draft.spec(app.name().clone(), names)?;
+        let dependency = needed.run_by(app, own);
+        spec.ready_within = dependency.spec.ready_within;
+        let planned = self.attempt.plan.needed.get(&needed.nodes.cluster);
+        let dependency = Dependency {
+            spec,
+            ready_within: self.draft.ready_within,
+            data: prepared.data.take(),
+            faults: planned.map_or_default(|it| it.faults.clone()),
+            ..dependency
+        };
+        Ok((dependency, prepared))
     }
 
-    /// The values of the cluster that has `nodes`.
-    pub(super) fn values_of(&self, nodes: &NodesRef) -> StepResult<&NodeValues> {
-        let values = self.observations()?.values();
-        let node = nodes.node();
-        let name = node.as_ref().and_then(|node| self.name_of(node));
-        Ok(name.map_or(values, |name| values.of_node(name)))
+    /// Gives each dependency that has started with the current cluster its state in the World.
+    pub(super) async fn take_over_dependencies(
+        &mut self,
+        mut prepared: PreparedDependencies,
+    ) -> StepResult {
+        let owned = self.running()?.owned.clone();
+        let own = self.observations()?.clone();
+        for cluster in owned.cluster().dependencies() {
+            let Some((name, prepared)) = cluster.name().and_then(|it| prepared.remove_entry(it))
+            else {
+                continue;
+            };
+            let is_observed = self.is_observed(&name);
+            let mut world = self.turn_to(&Some(name));
+            world.take_over(
+                owned.clone(),
+                own.of_dependency(cluster, Observable::default()),
+                &[],
+            );
+            world.note_founding_snapshot(&prepared)?;
+            world.running_mut()?.unobserved = Some(prepared);
+            if is_observed {
+                world.observe_dependency().await?;
+            }
+        }
+        Ok(())
     }
 
-    /// Like [`TrellisWorld::resolve`]. It also returns the cluster of the node, which may be that of a dependency.
+    /// Starts to observe the keys and the chain of the current cluster, if it is a dependency that has waited for that.
     ///
-    /// # Errors
-    /// As for [`TrellisWorld::resolve`].
-    pub async fn locate(&self, node: &NodeRef) -> StepResult<(Cluster, NodeName)> {
-        let name = self.resolve(node).await?;
-        Ok((self.cluster()?.of_node(&name).clone(), name))
+    /// Most dependencies are only used by the nodes, and their observers would be needless load.
+    pub(super) async fn observe_dependency(&mut self) -> StepResult {
+        let Some(mut prepared) = self.running.as_mut().and_then(|it| it.unobserved.take()) else {
+            return Ok(());
+        };
+        prepared.parts.wallets = std::mem::take(&mut self.draft.wallets);
+        let observations = self
+            .observations()?
+            .of_dependency(self.cluster()?, prepared.parts);
+        self.take_over(self.running()?.owned.clone(), observations, &prepared.ports);
+        self.connect_sessions().await
     }
 
-    /// Whether `name` is the node of a dependency. The scenario's own nodes take precedence.
-    #[doc(hidden)]
-    pub fn is_dependency(&self, name: &NodeName) -> bool {
-        let own = self.running().map(|it| it.owned.cluster());
-        own.is_ok_and(|own| own.of_node(name).id() != own.id())
-    }
-
-    /// `None` for a role, which only members have.
-    fn name_of<'a>(&'a self, node: &'a NodeRef) -> Option<&'a NodeName> {
-        let isolated = self.attempt.steps.isolated.as_ref();
-        node.name().or(isolated.filter(|_| node.is_isolated()))
+    /// Whether the check has found a step that needs the observers of the dependency `name`.
+    pub(super) fn is_observed(&self, name: &NodeName) -> bool {
+        self.attempt
+            .plan
+            .needed
+            .get(name)
+            .is_some_and(|it| it.is_observed)
     }
 }

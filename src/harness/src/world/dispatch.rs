@@ -12,10 +12,10 @@ use trellis_sessions::{StepError, StepResult, background_failure};
 use trellis_watch::Awaited;
 
 use super::{
-    Marks, TrellisWorld,
+    ClusterKey, Marks, TrellisWorld,
     definitions::{Definition, Definitions, Found},
     names::filled,
-    stated_time,
+    split_step, stated_time,
 };
 use crate::phrase::{Absence, Effect, Meaning, NodeRef, StepArguments, parsed_steps};
 
@@ -54,6 +54,7 @@ fn definition_of(step: &Step) -> StepResult<(&'static Definition, Arc<Vec<String
 
 /// Whether `step` starts nodes, and does nothing else to them.
 pub(crate) fn only_starts(step: &Step) -> bool {
+    let step = &*split_step(step).1;
     let Ok((definition, values)) = &definition_of(step) else {
         return false;
     };
@@ -69,7 +70,7 @@ pub(crate) fn only_starts(step: &Step) -> bool {
 }
 
 /// The nodes that a step names.
-fn targets_of(meaning: &Meaning) -> Vec<NodeRef> {
+pub(super) fn targets_of(meaning: &Meaning) -> Vec<NodeRef> {
     let targets = meaning
         .effects
         .iter()
@@ -126,47 +127,72 @@ impl TrellisWorld {
     /// The first step that fails, or is undefined.
     pub async fn run(&mut self, steps: &str) -> StepResult {
         for step in parsed_steps(steps)? {
-            let (definition, _) = definition_of(&step)?;
+            let (definition, _) = definition_of(&split_step(&step).1)?;
             if definition.composite.is_some() {
                 let text = "`world.run` cannot run a step that has `expands!`; list it in the `expands!` of the calling step";
                 return Err(StepError::mistake(text).within(&step.value));
             }
-            // The check before the run has not seen this step.
-            if let Some(message) = self
-                .app()
-                .ok()
-                .and_then(|app| app.lacking_kv_for(definition.declaration?))
-            {
-                return Err(StepError::mistake(message).within(&step.value));
-            }
-            let ran = self.run_defined(&step).await;
+            let ran = self.run_aimed(&step, false).await;
             ran.map_err(|error| error.within(&step.value))?;
         }
         Ok(())
     }
 
-    /// Calls the function of `step`.
+    /// Calls the function of `step`, which the check has seen.
     pub(crate) async fn run_defined(&mut self, step: &Step) -> StepResult {
-        let (definition, arguments) = definition_of(step)?;
-        let values = &arguments;
-        let step = &StepArguments { step, values };
-        let index = Box::pin(self.prepare(definition, step)).await?;
+        self.run_aimed(step, true).await
+    }
+
+    /// Calls the function of `step` in its cluster.
+    async fn run_aimed(&mut self, step: &Step, is_checked: bool) -> StepResult {
+        let (named, step) = split_step(step);
+        let (definition, values) = definition_of(&step)?;
+        let step = &StepArguments {
+            step: &step,
+            values: &values,
+        };
+        let meaning = definition.meaning(step).unwrap_or_default();
+        let nodes = definition.deciding_nodes(&values, &meaning, self.running.is_some());
+        let key = named.clone().or_else(|| self.key_of(&nodes));
+        let of_load = named.clone().or_else(|| self.current.clone());
+        let mut world = self.aim_at(&key)?;
+        if definition.keeps_load() {
+            world.of_load = of_load;
+        }
+        if named.is_some() || definition.needs_sessions(&meaning) {
+            Box::pin(world.observe_dependency()).await?;
+        }
+        let lacking = || world.app().ok()?.lacking_kv_for(definition.declaration?);
+        if let Some(message) = (!is_checked).then(lacking).flatten() {
+            return Err(StepError::mistake(message));
+        }
+        world.call(definition, step, &meaning).await?;
+        for key in world.cluster_keys() {
+            Box::pin(world.turn_to(&key).confirm_restored()).await?;
+        }
+        Ok(())
+    }
+
+    async fn call(
+        &mut self,
+        definition: &Definition,
+        step: &StepArguments<'_>,
+        meaning: &Meaning,
+    ) -> StepResult {
+        let index = Box::pin(self.prepare(definition, step, meaning)).await?;
         let begun = Instant::now();
         self.attempt.steps.role_wait.send_replace(Duration::ZERO);
         // The plan has the checkpoints of all other steps.
         let is_declared = !definition.has_unknown_effects();
         if !is_declared && self.attempt.undeclared_faults.is_none() {
             self.attempt.undeclared_faults = self
-                .observations()
-                .ok()
+                .observations_of(&None)
                 .cloned()
                 .map(UndeclaredFaults::watch);
         }
         self.attempt.has_other_senders |= !definition.is_shipped();
         let fault_changes = (!definition.is_shipped()).then(|| self.fault_changes());
-        let focus = self.focus_on(definition.focus(values));
         let ran = UndeclaredFaults::of_step(is_declared, definition.call(self, step)).await;
-        drop(focus);
         let ran = ran.map_err(|error| match error {
             // An error of the operating system or of another library, or a bug of Trellis.
             error if error.kind().is_none() && definition.is_shipped() => {
@@ -181,14 +207,13 @@ impl TrellisWorld {
             self.attempt.steps.windows.note_fault(index);
         }
         self.attempt.steps.windows.end(index);
-        stated_time::judged(definition, &arguments, begun, ran)?;
-        Box::pin(self.confirm_restored()).await
+        stated_time::judged(definition, step.values, begun, ran)
     }
 
     /// How often a fault has begun or ended so far.
     fn fault_changes(&self) -> usize {
-        self.cluster().map_or(0, |cluster| {
-            let view = cluster.timeline().view();
+        self.running().map_or(0, |running| {
+            let view = running.owned.cluster().timeline().view();
             view.during(0, u64::MAX)
                 .map(|it| 1 + usize::from(it.end_us.is_some()))
                 .sum()
@@ -200,15 +225,17 @@ impl TrellisWorld {
         &mut self,
         definition: &Definition,
         step: &StepArguments<'_>,
+        meaning: &Meaning,
     ) -> StepResult<usize> {
         let begun = Instant::now();
         let acts =
             !definition.is_assertion && !definition.declaration.is_some_and(|it| it.is_passive);
-        let meaning = definition.meaning(step).unwrap_or_default();
         let mut targets = Vec::new();
         if acts && self.cluster().is_ok() {
-            targets = targets_of(&meaning);
-            self.checkpoint(step, &targets).await?;
+            targets = targets_of(meaning);
+            for key in self.cluster_keys() {
+                self.checkpoint(&key, step, &targets).await?;
+            }
         }
         let settled = begun.elapsed();
         let marks = Marks::take(self, step, &targets).await?;
@@ -218,21 +245,36 @@ impl TrellisWorld {
         }
         let arguments: Vec<_> = step.values.iter().map(|it| filled(self, it)).collect();
         let windows = &mut self.attempt.steps.windows;
-        Ok(windows.begin(definition, &arguments, &meaning, marks))
+        Ok(windows.begin(definition, &arguments, meaning, self.current.clone(), marks))
     }
 
-    /// Settles the background work before `step` acts on the system.
-    async fn checkpoint(&self, step: &Step, targets: &[NodeRef]) -> StepResult {
-        let Ok(observations) = self.observations() else {
+    /// Settles the background work of `cluster` before `step` acts on the system.
+    async fn checkpoint(
+        &self,
+        cluster: &ClusterKey,
+        step: &Step,
+        targets: &[NodeRef],
+    ) -> StepResult {
+        let Some(observations) = self.observations_of(cluster) else {
             return Ok(());
         };
         let key = (self.attempt.steps.begun, step.value.clone());
         let plan = &self.attempt.plan;
+        let mut upcoming = plan.lasting_faults.get(&key).copied();
+        if *cluster != self.current {
+            // Its nodes go on, but may depend on those of the step.
+            upcoming = upcoming.map(|_| Upcoming::LastingFault);
+        }
+        let absence = plan.probes.get(&(key, cluster.clone()));
         let settled = Box::pin(async {
-            if let Some((kv, absence)) = observations.kv().zip(plan.probes.get(&key)) {
+            if let Some((kv, absence)) = observations.kv().zip(absence) {
                 kv.spread_probe(*absence == Absence::OfDeletedKeys).await;
             }
-            let upcoming = plan.lasting_faults.get(&key).copied();
+            // The checkpoint of the scenario's own cluster covers the invariants of all.
+            let has_sessions = observations.kv().is_some() || observations.chain().is_some();
+            if cluster.is_some() && !(has_sessions && upcoming.is_some()) {
+                return;
+            }
             let names: Vec<_> = targets.iter().filter_map(NodeRef::name).cloned().collect();
             // Any node may have the role that a lasting fault is about to silence.
             let awaited = if targets.is_empty() || upcoming.is_some() && names.len() < targets.len()

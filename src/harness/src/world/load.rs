@@ -112,8 +112,10 @@ impl BackgroundLoad {
     }
 }
 
-/// The load of the current cluster, which its first use begins.
+/// The load of the cluster that the current step is aimed at, which its first use begins.
 pub fn current_load(world: &mut TrellisWorld) -> StepResult<BackgroundLoad> {
+    let key = world.of_load.clone();
+    let world = &mut *world.turn_to(&key);
     if let Ok(load) = world.session::<BackgroundLoad>(VALUE) {
         load.uses.fetch_add(1, Ordering::Relaxed);
         return Ok(load.clone());

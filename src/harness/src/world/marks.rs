@@ -94,7 +94,7 @@ async fn read(
 ) -> Option<(Rise, Mark)> {
     let value = rise.value.parse::<ValueText>().ok()?.sample().ok()?;
     let Ok(nodes) = rise.nodes.parse::<NodesRef>();
-    let values = world.values_of(&nodes).ok()?;
+    let values = world.observations_of(&rise.cluster)?.values();
     let claim = Claim::compares(values.file(), &value, Comparison::NeverFalls, values.size());
     let claim = claim.ok()?.among(nodes.kind());
     // A window opens only once the nodes without which its claim cannot pass have responded.

@@ -68,7 +68,7 @@ pub fn describe_nodes(cluster: &Cluster) -> String {
 impl TrellisWorld {
     /// The same with the nodes of its dependencies; `None` without a cluster.
     pub(crate) fn describe_all_nodes(&self) -> Option<String> {
-        let cluster = self.cluster().ok()?;
+        let cluster = self.running().ok()?.owned.cluster();
         Some(with_gaps(
             trellis_report::nodes_table(&cluster.all_nodes()),
             cluster,

@@ -20,18 +20,30 @@ impl TrellisWorld {
 
     /// Ends and judges the background work, while the nodes still run.
     pub(crate) async fn finish_work(&mut self, steps_passed: bool) {
+        for key in self.cluster_keys() {
+            Box::pin(self.turn_to(&key).finish_cluster(steps_passed)).await;
+        }
+    }
+
+    async fn finish_cluster(&mut self, steps_passed: bool) {
         let Some(running) = &self.running else {
             return;
         };
         let observations = running.observations.clone();
-        let history = self.cluster_path("history").with_extension("ndjson");
+        let history = match &self.current {
+            Some(name) => self.cluster_path(&format!("history-{name}")),
+            None => self.cluster_path("history"),
+        };
+        let history = history.with_added_extension("ndjson");
         let ending = Ending {
-            cluster: running.owned.cluster().clone(),
+            cluster: observations.values().cluster().clone(),
             steps_passed,
         };
         let finished = async {
             self.sessions.finish(&ending).await;
-            self.extensions.finish(&ending).await;
+            if self.current.is_none() {
+                self.extensions.finish(&ending).await;
+            }
         };
         // After an interruption, the scenario has no result.
         self.suite.cancel.run_until_cancelled(finished).await;
@@ -54,14 +66,18 @@ impl TrellisWorld {
     /// # Errors
     /// Resources that could not be removed.
     pub async fn release(&mut self) -> StepResult {
-        self.sessions.release().await;
-        let failed = self.abort_starts().await;
+        let mut failed = Ok(());
+        for key in self.cluster_keys() {
+            let mut world = self.turn_to(&key);
+            world.sessions.release().await;
+            failed = failed.and(world.abort_starts().await);
+            world.attempt.snapshots = Snapshots::default();
+        }
         let mut released = self.release_cluster().await.and(failed);
         if let Some(mut public) = self.public_chain.take() {
             released = released.and(Box::pin(public.release()).await);
         }
         self.extensions.release().await;
-        self.attempt.snapshots = Snapshots::default();
         // Even after an error: reports may keep this World for long, and other scenarios wait for the budget.
         self.attempt.budget = None;
         self.attempt.serial = None;
@@ -76,6 +92,9 @@ impl TrellisWorld {
         let Some(running) = self.running.take() else {
             return Ok(());
         };
+        for key in self.cluster_keys() {
+            self.turn_to(&key).running = None;
+        }
         match &running.owned.release().await[..] {
             [] => Ok(()),
             problems => Err(StepError::environment(problems.join("\n"))),
@@ -84,6 +103,13 @@ impl TrellisWorld {
 
     /// Waits for the starts in the background, each of which has a deadline.
     pub(crate) async fn finish_starts(&mut self) -> StepResult {
+        for key in self.cluster_keys() {
+            Box::pin(self.turn_to(&key).finish_own_starts()).await?;
+        }
+        Ok(())
+    }
+
+    async fn finish_own_starts(&mut self) -> StepResult {
         while let Some(running) = &mut self.running
             && let Some((name, start)) = running.starting.last_mut()
         {

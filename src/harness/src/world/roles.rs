@@ -68,7 +68,7 @@ impl TrellisWorld {
                 Ok(victim.name.clone())
             }
             _ if let Some(role) = node.role() => self.resolve_role(role).await,
-            NodeRef::Named(name) => Ok(self.cluster()?.of_node(name).node(name)?.name().clone()),
+            NodeRef::Named(name) => Ok(self.cluster_with(name)?.node(name)?.name().clone()),
             NodeRef::Leader => {
                 let leader = self.kv()?.leader(FOUND_WITHIN).await?;
                 self.note_holder(LEADER, &leader)?;

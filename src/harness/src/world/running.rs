@@ -5,10 +5,10 @@ use std::sync::Arc;
 use tokio::task::JoinHandle;
 use trellis_domain::{NodeInventory, NodeName};
 use trellis_runtime::{Cluster, OwnedCluster};
-use trellis_scenario::{Monitoring, NodeValues, Observable, Observations};
+use trellis_scenario::{Monitoring, NodeValues, Observations};
 use trellis_sessions::{StepError, StepResult, chain::ChainSession, kv::KvSession};
 
-use super::{Extension, Port, TrellisWorld};
+use super::{Extension, Port, TrellisWorld, roles::Holders};
 use crate::phrase::{CHAIN, KEY_VALUE};
 
 const NO_CLUSTER: &str =
@@ -16,9 +16,11 @@ const NO_CLUSTER: &str =
 
 /// A cluster from its boot to its release.
 pub struct RunningCluster {
-    /// The cluster with its dependencies.
+    /// All clusters of the scenario.
     pub(crate) owned: OwnedCluster,
     pub(super) observations: Observations,
+    /// Set for a dependency whose keys and chain no step has needed so far.
+    pub(super) unobserved: Option<super::boot::Prepared>,
     /// Starts that no step awaited so far.
     pub starting: Vec<(NodeName, JoinHandle<StepResult>)>,
 }
@@ -45,12 +47,12 @@ impl TrellisWorld {
         Ok(&self.running()?.observations)
     }
 
-    /// The running cluster, with its operations and its background tasks.
+    /// The running cluster, with its operations and its background tasks. In a step that begins with `in DB,`, it is that dependency.
     ///
     /// # Errors
     /// No cluster yet.
     pub fn cluster(&self) -> StepResult<&Cluster> {
-        Ok(self.focused_values()?.cluster())
+        Ok(self.observations()?.values().cluster())
     }
 
     /// The key-value side of the cluster.
@@ -72,7 +74,7 @@ impl TrellisWorld {
     /// The clients and watched values of the nodes.
     #[doc(hidden)]
     pub fn values(&self) -> StepResult<NodeValues> {
-        self.focused_values().cloned()
+        Ok(self.observations()?.values().clone())
     }
 
     #[doc(hidden)]
@@ -89,15 +91,18 @@ impl TrellisWorld {
             .ok_or_else(|| StepError::mistake(NO_CLUSTER))
     }
 
-    /// Takes over a cluster that has started, observes its `parts`, and connects `ports` to it.
+    /// Takes over a cluster that has started with its `observations`, and connects `ports` to it.
     pub(super) fn take_over(
         &mut self,
         owned: OwnedCluster,
-        parts: Observable,
+        observations: Observations,
         ports: &[Arc<dyn Port>],
     ) {
-        let cluster = owned.cluster().clone();
-        let observations = Observations::start(&cluster, parts, &self.suite.settings.run);
+        let cluster = observations.values().cluster().clone();
+        let starting = self.running.take().map_or_default(|it| it.starting);
+        if self.sessions.get::<Holders>().is_none() {
+            self.add_session(Holders::default());
+        }
         self.add_session(observations.values().clone());
         self.add_session(observations.monitoring().clone());
         if let Some(kv) = observations.kv() {
@@ -109,7 +114,8 @@ impl TrellisWorld {
         self.running = Some(RunningCluster {
             owned,
             observations,
-            starting: Vec::new(),
+            unobserved: None,
+            starting,
         });
         for port in ports {
             port.connect(self, &cluster);

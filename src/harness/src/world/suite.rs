@@ -40,6 +40,8 @@ pub struct ScenarioPlan {
     pub nodes_max: usize,
     /// The managed nodes that its steps name.
     pub nodes: BTreeSet<NodeName>,
+    /// The dependencies in which its steps run.
+    pub(crate) needed: BTreeMap<NodeName, PlannedDependency>,
     /// Whether a step starts a cluster by the kinds of its nodes.
     pub has_kinds: bool,
     /// The operations of its steps on named nodes.
@@ -64,12 +66,23 @@ pub struct ScenarioPlan {
     pub(crate) steps: Vec<Vec<PlannedStep>>,
     /// The steps with a fault that no later one heals.
     pub(crate) lasting_faults: BTreeMap<StepKey, Upcoming>,
-    /// The steps with a fault that is open during a claim about missing keys.
-    pub(crate) probes: BTreeMap<StepKey, Absence>,
+    /// The steps with a fault that is open during a claim about the missing keys of a cluster.
+    pub(crate) probes: BTreeMap<(StepKey, super::ClusterKey), Absence>,
     /// The actions in the windows of these claims, and whether each is the first of its window.
     pub(crate) rising: BTreeMap<StepKey, BTreeMap<Rise, bool>>,
     /// The first action in the window of each claim about logs.
     pub(crate) log_windows: Vec<StepKey>,
+}
+
+/// The requirements of the steps that run in one dependency.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct PlannedDependency {
+    /// Its nodes, with those that join later.
+    pub(crate) nodes: BTreeSet<NodeName>,
+    /// What the backend must prepare for their faults.
+    pub(crate) faults: FaultSupport,
+    /// Whether a step may need its keys or its chain.
+    pub(crate) is_observed: bool,
 }
 
 /// The number of a step of the feature, and its text or that of a step within it.

@@ -21,6 +21,7 @@ pub(crate) struct Windows<T> {
 }
 
 struct Entry<T> {
+    cluster: super::ClusterKey,
     role: Role,
     section: StepType,
     opens: bool,
@@ -80,6 +81,7 @@ impl<T> Windows<T> {
         definition: &Definition,
         arguments: &[String],
         meaning: &Meaning,
+        cluster: super::ClusterKey,
         data: T,
     ) -> usize {
         let role = Role::of(definition);
@@ -96,6 +98,7 @@ impl<T> Windows<T> {
             has_ended: false,
             is_fault: role != Role::Passive && meaning.effects.iter().any(is_fault),
             claim: meaning.claim(),
+            cluster,
             text: argument("string").cloned(),
             value: argument("value").or(argument("condition")).cloned(),
             nodes: argument("nodes").and_then(|it| it.parse().ok()),
@@ -197,6 +200,7 @@ impl<T> Entry<T> {
         self.claim == Some(EffectClaim::Logs)
             && self.claim == claim.claim
             && self.text == claim.text
+            && self.cluster == claim.cluster
             && (self.nodes == claim.nodes || self.nodes.as_ref().is_some_and(is_of_all))
     }
 
@@ -228,7 +232,11 @@ impl<T> Entry<T> {
 
     /// Whether it has asked for the value of `claim`, and not just on other nodes.
     fn has_seen(&self, claim: &Self) -> bool {
-        let (Some(seen), Some(value)) = (&self.value, &claim.value) else {
+        let seen = self
+            .value
+            .as_ref()
+            .filter(|_| self.cluster == claim.cluster);
+        let (Some(seen), Some(value)) = (seen, &claim.value) else {
             return false;
         };
         let rest = seen.strip_prefix(value);

@@ -186,3 +186,90 @@ fn cuts_around_one_node_excuse_no_more_than_its_isolation() {
         assert_eq!(["A", "B", "C"].map(|it| explain(it).is_some()), expected);
     }
 }
+
+/// The nodes A, B and C, and a dependency with the nodes X, Y and Z.
+fn on_three_nodes() -> TimelineView {
+    let mut view = TimelineView::default();
+    for node in ["A", "B", "C"] {
+        view.enter_state(&name(node), &NodeState::Running, false, 0);
+    }
+    for node in ["X", "Y", "Z"] {
+        view.enter_dependency(&name(node), 1);
+        view.enter_state(&name(node), &NodeState::Running, true, 0);
+    }
+    view
+}
+
+#[test]
+fn a_dependency_excuses_a_lasting_failure_only_while_it_lacks_a_majority() {
+    let mut view = on_three_nodes();
+    for (node, is_down, second) in [("X", true, 10), ("Y", true, 40), ("X", false, 70)] {
+        view.set(
+            FaultKind::Downtime,
+            &name(node),
+            true,
+            is_down,
+            second * SECOND,
+        );
+    }
+    let is_excused = |second: u64| {
+        let at_us = second * SECOND;
+        Excuses(&view)
+            .explain(Some(&name("A")), at_us..=at_us)
+            .is_some()
+    };
+    assert_eq!(
+        [5, 20, 30, 60, 80].map(is_excused),
+        [false, true, false, true, false]
+    );
+}
+
+#[test]
+fn faults_of_links_excuse_the_nodes_that_reach_no_majority_of_a_dependency() {
+    let isolate = |node| NetworkFault::Isolate(name(node));
+    let cut = |from, to| NetworkFault::Cut {
+        from: name(from),
+        to: name(to),
+    };
+    let partition = |text: &str| {
+        let groups = text.split('|').map(|it| it.split(' ').map(name).collect());
+        NetworkFault::Partition(groups.collect())
+    };
+    for (faults, expected) in [
+        (vec![isolate("X")], ""),
+        (vec![isolate("X"), isolate("Y")], "ABC"),
+        (vec![cut("X", "Y"), cut("Y", "X")], ""),
+        (vec![cut("A", "X"), cut("A", "Y")], "A"),
+        (vec![partition("X|Y Z")], ""),
+        (vec![partition("X|Y|Z")], "ABC"),
+        (vec![partition("A X|B C Y Z")], "A"),
+        (vec![partition("A B C X|Y Z")], "ABC"),
+    ] {
+        let mut view = on_three_nodes();
+        view.open_links(&faults, SECOND);
+        let members = view.members().map(|it| &it.name);
+        let excused = members.filter(|it| Excuses(&view).of(it, Symptom::Failure).is_some());
+        assert_eq!(
+            excused.map(NodeName::as_str).collect::<String>(),
+            expected,
+            "{faults:?}"
+        );
+    }
+}
+
+#[test]
+fn the_clients_of_a_primary_and_its_standby_may_be_silent_only_without_both() {
+    let mut view = cluster();
+    view.enter_state(&name("STANDBY"), &NodeState::Running, true, 0);
+    for node in ["DB", "STANDBY"] {
+        view.enter_dependency(&name(node), 1);
+    }
+    for (node, expected) in [("DB", [true, false]), ("STANDBY", [true, true])] {
+        view.set(FaultKind::Downtime, &name(node), true, true, SECOND);
+        let is_excused = |symptom| Excuses(&view).of(&name("A"), symptom).is_some();
+        assert_eq!(
+            [Symptom::Failure, Symptom::Silence].map(is_excused),
+            expected
+        );
+    }
+}

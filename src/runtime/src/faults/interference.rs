@@ -219,7 +219,7 @@ impl ClusterSupervision<'_> {
         let cluster = self.cluster;
         let view = cluster.timeline().view();
         let is_ours = |kind| DISK_FAULTS.contains(kind) || CLOCK_FAULTS.contains(kind);
-        // The clusters of dependencies share the timeline.
+        // The timeline also has the faults of dependencies.
         let open = view
             .open()
             .filter(|it| is_ours(&it.kind) && cluster.node(&it.nodes[0]).is_ok());

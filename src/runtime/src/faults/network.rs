@@ -14,7 +14,7 @@ use crate::{Cluster, Fault, OperationError};
 impl Fault for NetworkFault {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
         let links = cluster.links()?;
-        let dependencies = dependency_nodes(cluster, links).await;
+        let others = other_nodes(cluster, links).await;
         for node in self.nodes() {
             // A kept cluster has links only if its lease allows their faults.
             let is_lent = cluster
@@ -22,7 +22,7 @@ impl Fault for NetworkFault {
                 .kept
                 .iter()
                 .any(|it| it.nodes().contains(node));
-            if !dependencies.contains(node) && !is_lent {
+            if !others.contains(node) && !is_lent {
                 cluster.permit(node, Operation::DisturbNetwork)?;
             }
         }
@@ -31,21 +31,24 @@ impl Fault for NetworkFault {
         self.check(&managed.map(|it| it.name().clone()).collect::<Vec<_>>())?;
         self.port()
             .map_or(Ok(()), |port| check_port(cluster, port))?;
-        // A dependency that a partition does not name is in all of its groups.
+        // A node of another cluster that a partition does not name is in all of its groups.
         let mut applied = self.without_port().clone();
         if let Self::Partition(groups) = &mut applied {
             let named = self.nodes();
-            for node in dependencies.iter().filter(|node| !named.contains(node)) {
+            for node in others.iter().filter(|node| !named.contains(node)) {
                 for group in &mut *groups {
                     group.insert(node.clone());
                 }
             }
         }
         for node in self.nodes() {
-            cluster
-                .hooks()
-                .announce(Operation::DisturbNetwork, node)
-                .await;
+            let owner = Some(cluster.of_node(node)).filter(|it| it.id() != cluster.id());
+            for cluster in owner.into_iter().chain([cluster]) {
+                cluster
+                    .hooks()
+                    .announce(Operation::DisturbNetwork, node)
+                    .await;
+            }
         }
         let applied = applied.on_port(self.port().cloned());
         links.inject(self, applied, cluster.tasks()).await
@@ -61,18 +64,18 @@ impl Fault for NetworkFault {
 }
 
 impl Cluster {
-    /// The network that it shares with its dependencies.
+    /// The network that it shares with the other clusters of its scenario.
     ///
     /// # Errors
     /// A cluster that was started without support for network faults.
     #[doc(hidden)]
     pub fn links(&self) -> Result<&Arc<Links>, OperationError> {
-        self.inner.links.as_ref().ok_or(OperationError::NoNetwork)
+        self.inner.links.get().ok_or(OperationError::NoNetwork)
     }
 }
 
-/// The nodes of the dependencies of `cluster` that network faults can name.
-async fn dependency_nodes(cluster: &Cluster, links: &Links) -> Vec<NodeName> {
+/// The nodes of the other clusters in the network of `cluster`.
+async fn other_nodes(cluster: &Cluster, links: &Links) -> Vec<NodeName> {
     let mut nodes = links.control().nodes().await;
     let hooks = cluster.app().hooks();
     let awaited = hooks.map_or_default(ClusterHooks::placed_early);

@@ -51,17 +51,16 @@ impl Run {
         }
         let progress = plan.progress.as_ref().unwrap_or(&self.request.progress);
         plan.dependencies.retain(|dependency| {
-            let missing = dependency
-                .nodes()
-                .pop()
-                .filter(|node| !layout.dependencies.contains(node));
-            if let Some(node) = &missing {
+            let runs = dependency
+                .own_nodes()
+                .any(|it| layout.dependencies.contains(it));
+            if !runs {
                 progress.note(&format!(
-                    "{node} is not running in the cluster {}; continuing without it",
-                    owner.attach
+                    "{} is not running in the cluster {}; continuing without it",
+                    dependency.cluster, owner.attach
                 ));
             }
-            missing.is_none()
+            runs
         });
         Ok(Some(owner))
     }
@@ -146,7 +145,7 @@ impl Owner {
     }
 }
 
-/// Makes the cluster of a `dependency` with these `nodes` a borrowed one, if the cluster that needs it is attached. Its own node is the last.
+/// Makes the cluster of a `dependency` with these `nodes` a borrowed one, if the cluster that needs it is attached. The last node is one of its own, by which the provider finds it.
 pub(super) fn borrow_like(
     dependent: &ScenarioSpec,
     dependency: &mut ScenarioSpec,

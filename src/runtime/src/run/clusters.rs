@@ -6,38 +6,51 @@ use std::{
     time::Duration,
 };
 
-use futures::{FutureExt as _, future::BoxFuture};
+use futures::{
+    FutureExt as _,
+    future::{BoxFuture, join_all},
+};
 use trellis_bootstrap::{
     Application, BootstrapError, BootstrapRequest, ClusterRequest, Deployer, FaultSupport, Lease,
     PlannedOperation, Progress, ProviderError, RunLedger, SavedData, in_one_line,
 };
-use trellis_domain::{
-    KindName, ManagedNode, NodeHandle, NodeKinds, NodeName, ScenarioSources, ScenarioSpec,
-};
+use trellis_domain::{NodeHandle, NodeKinds, NodeName, ScenarioSpec};
 
 use super::{Run, attached};
 use crate::{Cluster, Journal, Timeline};
 
-/// An application of which one node starts before the cluster that needs it.
+/// A cluster that starts before the one that needs it.
 #[derive(Clone)]
 pub struct Dependency {
-    /// Its name in `needs`. Its node has that name in capitals.
+    /// Its name in `needs`.
     pub name: String,
+    /// The name by which steps call it.
+    pub cluster: NodeName,
     /// Its application.
     pub app: Arc<dyn Application>,
-    /// The kind of its node.
-    pub kind: Option<KindName>,
-    /// The time that its node may take to become ready.
+    /// Its nodes, and when it is ready. It gets at least as much time as the cluster that needs it.
+    pub spec: ScenarioSpec,
+    /// Replaces that time.
     pub ready_within: Option<Duration>,
+    /// The kinds of its nodes.
+    pub kinds: NodeKinds,
+    /// The data with which each of them begins.
+    pub data: Option<SavedData>,
+    /// What its faults need, in addition to the operations on its nodes.
+    pub faults: FaultSupport,
     /// Its own dependencies.
     pub dependencies: Vec<Self>,
 }
 
 impl Dependency {
-    /// The names of its node and of those of its own dependencies.
+    /// The names of its nodes, and of those of its own dependencies.
     pub fn nodes(&self) -> Vec<NodeName> {
         let others = self.dependencies.iter().flat_map(Self::nodes);
-        others.chain(self.name.to_uppercase().parse()).collect()
+        others.chain(self.own_nodes().cloned()).collect()
+    }
+
+    pub(super) fn own_nodes(&self) -> impl Iterator<Item = &NodeName> {
+        self.spec.sources.managed().iter().map(|node| &node.name)
     }
 }
 
@@ -45,6 +58,8 @@ impl Dependency {
 pub struct ClusterPlan {
     /// Its name, unique among all clusters of all runs.
     pub id: String,
+    /// The name by which steps call it, if it is a dependency.
+    name: Option<NodeName>,
     /// Its managed and borrowed nodes, and when it is ready.
     pub spec: ScenarioSpec,
     /// The application of its nodes.
@@ -86,6 +101,7 @@ impl ClusterPlan {
     pub fn new(id: String, spec: ScenarioSpec, app: Arc<dyn Application>, folder: &Path) -> Self {
         Self {
             id,
+            name: None,
             spec,
             app,
             kinds: NodeKinds::new(),
@@ -106,35 +122,26 @@ impl ClusterPlan {
         }
     }
 
-    fn of_dependency(
-        &self,
-        dependency: &Dependency,
-        number: usize,
-    ) -> Result<Self, BootstrapError> {
+    fn of_dependency(&self, dependency: &Dependency, number: usize) -> Self {
         let Dependency {
             name,
+            cluster,
             app,
-            kind,
+            mut spec,
             ready_within,
+            kinds,
+            data,
+            faults,
             dependencies,
         } = dependency.clone();
-        let node = name.to_uppercase().parse::<NodeName>();
-        let node =
-            node.map_err(|error| BootstrapError::dependency(self.spec.app.as_str(), &name, error))?;
-        let kinds = kind.map(|kind| (node.clone(), kind)).into_iter().collect();
-        let sources = ScenarioSources::Managed {
-            nodes: vec![ManagedNode::new(node)],
-            external: Vec::new(),
-        };
-        let mut spec = ScenarioSpec::new(app.name().clone(), sources);
         attached::borrow_like(&self.spec, &mut spec, &dependency.nodes());
-        spec.ready_within = ready_within
-            .unwrap_or(spec.ready_within)
-            .max(self.spec.ready_within);
+        spec.ready_within = ready_within.unwrap_or(spec.ready_within.max(self.spec.ready_within));
         let id = format!("{}-n{number}", self.id);
         let folder = self.folder.join("needs").join(name);
         let mut plan = Self {
+            name: Some(cluster),
             kinds,
+            data,
             dependencies,
             deployer: self.fault_deployer.clone(),
             fault_deployer: self.fault_deployer.clone(),
@@ -149,13 +156,14 @@ impl ClusterPlan {
             let nodes = dependency.nodes();
             plan.operations.clone_from(&self.operations);
             plan.operations.retain(|it| nodes.contains(&it.node));
+            plan.faults = faults;
             plan.faults.disk_bytes.clone_from(&self.faults.disk_bytes);
             plan.faults
                 .disk_bytes
                 .retain(|node, _| nodes.contains(node));
-            plan.faults.disks = !plan.faults.disk_bytes.is_empty();
+            plan.faults.disks |= !plan.faults.disk_bytes.is_empty();
         }
-        Ok(plan)
+        plan
     }
 }
 
@@ -249,10 +257,7 @@ impl Run {
         };
         let cluster =
             Cluster::boot_with_kinds(request, &plan.kinds, kept, journal.clone(), timeline).await?;
-        cluster
-            .inner
-            .dependencies
-            .get_or_init(|| owned.all().cloned().collect());
+        cluster.take_place(plan.name, owned.all().cloned().collect());
         owned.clusters.push((cluster, plan.logs));
         Ok(())
     }
@@ -274,22 +279,36 @@ impl Run {
         Ok(())
     }
 
-    /// Returns the node of each dependency, and lets `plan` reach them.
+    /// Starts the dependencies of `plan` at the same time, and lets `plan` reach them. Returns their nodes.
     async fn boot_dependencies(
         self: &Arc<Self>,
         owned: &mut OwnedCluster,
         plan: &mut ClusterPlan,
         journal: &Journal,
     ) -> Result<Vec<(String, NodeHandle)>, BootstrapError> {
+        let boots = plan
+            .dependencies
+            .iter()
+            .zip(1..)
+            .map(|(dependency, number)| {
+                Arc::clone(self).boot(plan.of_dependency(dependency, number), journal.clone())
+            });
+        // Each start runs to its end, since a dropped one would leave its folders.
+        let results = join_all(boots).await;
         let mut nodes = Vec::new();
-        for (dependency, number) in plan.dependencies.iter().zip(1..) {
+        let mut failure = None;
+        for (dependency, result) in plan.dependencies.iter().zip(results) {
             let (app, name) = (plan.spec.app.as_str(), &dependency.name);
-            let boot =
-                Arc::clone(self).boot(plan.of_dependency(dependency, number)?, journal.clone());
-            let started = boot.await.map_err(|error| match error {
-                BootstrapError::Cancelled(_) => error,
-                error => BootstrapError::dependency(app, name, error),
-            })?;
+            let started = match result {
+                Ok(started) => started,
+                Err(error) => {
+                    failure.get_or_insert(match error {
+                        BootstrapError::Cancelled(_) => error,
+                        error => BootstrapError::dependency(app, name, error),
+                    });
+                    continue;
+                }
+            };
             let inventory = started.cluster().inventory().snapshot();
             for node in inventory.nodes() {
                 let endpoints = node.endpoints.iter().filter(|it| !it.is_placeholder());
@@ -301,7 +320,7 @@ impl Run {
             plan.reaches.push(started.cluster().id().to_owned());
             owned.clusters.extend(started.clusters);
         }
-        Ok(nodes)
+        failure.map_or(Ok(nodes), Err)
     }
 }
 

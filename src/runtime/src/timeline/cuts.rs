@@ -5,44 +5,84 @@ use std::collections::BTreeSet;
 use trellis_domain::NodeName;
 use trellis_network::NetworkFault;
 
-use super::Member;
+use super::{Member, TimelineView};
 
-/// The `members` that `fault` may keep from their leader, their quorum or a dependency.
-pub(super) fn cut_off(fault: &NetworkFault, members: &[Member]) -> Vec<NodeName> {
-    let named = fault.nodes();
-    let (dependencies, own): (Vec<_>, Vec<_>) = members.iter().partition(|it| it.is_dependency);
-    // A dependency that a partition does not name is in all of its groups.
-    let can_work = |group: &BTreeSet<NodeName>| {
-        2 * own.iter().filter(|it| group.contains(&it.name)).count() > own.len()
-            && dependencies
-                .iter()
-                .all(|it| group.contains(&it.name) || !named.contains(&it.name))
-    };
-    let is_victim = |node: &&NodeName| match fault.without_port() {
-        NetworkFault::Partition(groups) => {
-            !groups.iter().any(|it| it.contains(*node) && can_work(it))
+impl TimelineView {
+    /// Whether `fault` may disturb the cluster of a dependency. A link to one of its clients does not.
+    pub(super) fn is_concerned_by(&self, fault: &NetworkFault) -> bool {
+        let is_known = |node: &NodeName| self.members.iter().any(|it| it.name == *node);
+        match fault.without_port() {
+            NetworkFault::Cut { from, to } => is_known(from) && is_known(to),
+            _ => fault.nodes().into_iter().any(is_known),
         }
-        NetworkFault::Isolate(isolated) if dependencies.iter().any(|it| it.name == *isolated) => {
-            true
-        }
-        _ => named.contains(node),
-    };
-    members
-        .iter()
-        .map(|it| &it.name)
-        .filter(is_victim)
-        .cloned()
-        .collect()
+    }
+
+    /// The nodes that `fault` may keep from their leader, their quorum or a dependency.
+    pub(super) fn cut_off(&self, fault: &NetworkFault) -> Vec<NodeName> {
+        let named = fault.nodes();
+        let mut own = self.members();
+        let names_own = own.any(|it| named.contains(&it.name));
+        // A cluster that a partition does not name is in all of its groups.
+        let has = |group: &BTreeSet<NodeName>, member: &Member| {
+            let is_named = named.contains(&member.name) || names_own && !member.is_dependency;
+            group.contains(&member.name) || !is_named
+        };
+        let can_work = |group: &BTreeSet<NodeName>| {
+            let mut needed = self.members.iter().filter(|it| it.is_dependency);
+            is_majority(self.members(), |it| has(group, it))
+                && needed
+                    .all(|node| is_majority(self.dependency_of(&node.name), |it| has(group, it)))
+        };
+        let is_victim = |member: &&Member| match fault.without_port() {
+            NetworkFault::Partition(groups) => {
+                !groups.iter().any(|it| has(it, member) && can_work(it))
+            }
+            _ => named.contains(&member.name),
+        };
+        let victims = self.members.iter().filter(is_victim);
+        victims.map(|it| it.name.clone()).collect()
+    }
+
+    /// The nodes of dependencies that `fault` may keep from the majority of their own cluster.
+    pub(super) fn weakened_by(&self, fault: &NetworkFault) -> Vec<NodeName> {
+        let named = fault.nodes();
+        let is_weakened = |node: &NodeName| match fault.without_port() {
+            NetworkFault::Partition(groups) => !groups.iter().any(|group| {
+                let has = |it: &Member| group.contains(&it.name) || !named.contains(&it.name);
+                group.contains(node) && is_majority(self.dependency_of(node), has)
+            }),
+            // The other end can go on with the other nodes.
+            NetworkFault::Cut { from, to } => {
+                node == from.min(to) && self.dependency_of(node).any(|it| it.name == *from.max(to))
+            }
+            _ => true,
+        };
+        let needed = self.members.iter().filter(|it| it.is_dependency);
+        let names = needed.map(|it| &it.name);
+        names
+            .filter(|it| named.contains(it) && is_weakened(it))
+            .cloned()
+            .collect()
+    }
+
+    /// The ends of the only link that `fault` cuts, unless one is in a dependency.
+    pub(super) fn link_of(&self, fault: &NetworkFault) -> Option<[NodeName; 2]> {
+        let NetworkFault::Cut { from, to } = fault.without_port() else {
+            return None;
+        };
+        let ends = [from.clone(), to.clone()];
+        let mut members = self.members.iter();
+        members
+            .all(|it| !(it.is_dependency && ends.contains(&it.name)))
+            .then_some(ends)
+    }
 }
 
-/// The ends of the only link that `fault` cuts, unless one is a dependency.
-pub(super) fn link_of(fault: &NetworkFault, members: &[Member]) -> Option<[NodeName; 2]> {
-    let NetworkFault::Cut { from, to } = fault.without_port() else {
-        return None;
-    };
-    let ends = [from.clone(), to.clone()];
-    members
-        .iter()
-        .all(|it| !(it.is_dependency && ends.contains(&it.name)))
-        .then_some(ends)
+/// Whether more than half of `members` count.
+pub(crate) fn is_majority<'a>(
+    members: impl Iterator<Item = &'a Member>,
+    counts: impl Fn(&Member) -> bool,
+) -> bool {
+    let (counted, others): (Vec<_>, Vec<_>) = members.partition(|it| counts(it));
+    counted.len() > others.len()
 }

@@ -1,18 +1,18 @@
 //! The content of a timeline, and what follows from it.
 
-use std::{fmt, time::Duration};
+use std::{collections::BTreeMap, fmt, time::Duration};
 
 use trellis_clock::Epoch;
 use trellis_domain::{NodeName, NodeState};
 use trellis_network::NetworkFault;
 use trellis_report::FaultFact;
 
-use super::cuts::{cut_off, link_of};
-
 /// The members and faults of a cluster so far. Times are microseconds since the attempt began.
 #[derive(Debug, Clone, Default)]
 pub struct TimelineView {
-    members: Vec<Member>,
+    pub(super) members: Vec<Member>,
+    /// The number of the dependency of each of their nodes.
+    dependencies: BTreeMap<NodeName, usize>,
     faults: Vec<FaultPeriod>,
     /// The indices of the faults that have not ended.
     open: Vec<usize>,
@@ -21,6 +21,8 @@ pub struct TimelineView {
     version: u64,
     /// The time of a failover, if the application declares it.
     pub(crate) failover: Option<Duration>,
+    /// The longest such time among its dependencies.
+    pub(crate) failover_of_dependencies: Duration,
     /// The instant of its time zero, if it belongs to a cluster.
     pub(crate) epoch: Option<Epoch>,
 }
@@ -81,6 +83,8 @@ pub struct FaultPeriod {
     pub end_us: Option<u64>,
     /// The nodes that it may keep from working.
     pub(crate) victims: Vec<NodeName>,
+    /// The nodes of dependencies that it may take from their clusters.
+    pub(crate) weakens: Vec<NodeName>,
     /// The ends of its link, if it cuts only one, between members.
     pub(crate) link: Option<[NodeName; 2]>,
     /// What has caused a fault of one node, such as `kill` or the name of a declared fault.
@@ -95,6 +99,24 @@ impl TimelineView {
     /// The members of the cluster itself, in the order in which they joined.
     pub fn members(&self) -> impl Iterator<Item = &Member> {
         self.members.iter().filter(|it| !it.is_dependency)
+    }
+
+    /// The members of the dependency that has `node`.
+    pub(crate) fn dependency_of<'a>(
+        &'a self,
+        node: &'a NodeName,
+    ) -> impl Iterator<Item = &'a Member> {
+        let number = self.dependencies.get(node);
+        let is_peer =
+            move |name| name == node || number.is_some() && self.dependencies.get(name) == number;
+        self.members
+            .iter()
+            .filter(move |it| it.is_dependency && is_peer(&it.name))
+    }
+
+    /// Notes that `node` belongs to the dependency with this `number`.
+    pub(crate) fn enter_dependency(&mut self, node: &NodeName, number: usize) {
+        self.dependencies.entry(node.clone()).or_insert(number);
     }
 
     /// All faults, in the order of their begin.
@@ -245,8 +267,9 @@ impl TimelineView {
                 let nodes = fault.nodes().into_iter().cloned().collect();
                 let index = self.faults.len();
                 self.push(kind, name, nodes, false, at_us);
-                self.faults[index].victims = cut_off(fault, &self.members);
-                self.faults[index].link = link_of(fault, &self.members);
+                self.faults[index].victims = self.cut_off(fault);
+                self.faults[index].weakens = self.weakened_by(fault);
+                self.faults[index].link = self.link_of(fault);
             }
         }
     }
@@ -321,6 +344,11 @@ impl TimelineView {
             number: self.faults.len(),
             kind,
             victims: nodes.clone(),
+            weakens: if is_of_dependency {
+                nodes.clone()
+            } else {
+                Vec::new()
+            },
             link: None,
             cause: None,
             nodes,

@@ -10,7 +10,7 @@ use test_support::{
 use super::{SLEEPER, assert_steps, trellis, with_file};
 
 /// Logs what it finds in its file `rows`, and appends to it without a sync.
-const STORE: &str = r#"
+pub(super) const STORE: &str = r#"
 program = "sh"
 args = ["-c", "cd {{ node.data }}; echo found [$(cat rows)]; echo 1 >>rows; echo {{ values.word }} up; exec sleep 1000"]
 ready = ["log up"]
@@ -73,11 +73,6 @@ fn false_claims_about_a_dependency_fail_and_mistakes_are_refused() {
         ("Then DB has rowz = 1", 2, "did you mean rows?"),
         ("Then NODE_1 has rows = 1", 2, "mine does not have"),
         ("When I kill BD", 2, "NODE_1, DB"),
-        (
-            "When I create a snapshot \"a\" of DB",
-            2,
-            "DB is a dependency",
-        ),
         (
             "When I inject random cuts for 1 s, only on DB",
             2,

@@ -18,6 +18,8 @@ mod damage;
 mod debugging;
 mod defaults;
 mod dependencies;
+mod dependency_clusters;
+mod dependency_failover;
 mod durability;
 mod ecosystem;
 mod explore;

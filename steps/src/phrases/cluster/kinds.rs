@@ -8,7 +8,7 @@ use trellis_harness::{
     phrase::{
         Declaration,
         Effect::{Does, Founds},
-        KindEffect, KindList, KindRef, NodeRef, Reach, Topic,
+        KindEffect, KindList, KindRef, NodeRef, Topic,
     },
     world::{Draft, TrellisWorld},
 };
@@ -89,7 +89,6 @@ async fn start_as(world: &mut TrellisWorld, node: NodeRef, kind: KindRef) -> Ste
 /// When I restart NODE_1 as "new"
 /// ```
 #[phrase(
-    reaches(Reach::NamedNode),
     effect = Does(Operation::Restart, node.clone()),
     effect = KindEffect::Upgrades(node, kind.0)
 )]

@@ -7,7 +7,7 @@
 
 mod ports;
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use cucumber::{Parameter, gherkin::Step};
 use trellis_domain::Operation;
@@ -101,7 +101,7 @@ async fn isolate(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 ///
 /// Every managed node must be in a row, and a node that joins later is cut off.
 /// A node that is in two rows is a bridge, which reaches both groups.
-/// A dependency reaches all groups unless the table names it.
+/// Another cluster reaches all groups, unless the table names one of its nodes. Then `the other nodes` include the rest of that cluster.
 ///
 /// ```gherkin
 /// When I partition the network into:
@@ -117,11 +117,18 @@ async fn partition(world: &mut TrellisWorld, step: &Step) -> StepResult {
 async fn partition_of(world: &TrellisWorld, step: &Step) -> StepResult<NetworkFault> {
     let written = Groups::of(step).map_err(StepError::mistake)?;
     let mut names = Vec::new();
+    let mut members = BTreeSet::from_iter(managed_nodes(world.cluster()?, |_| true));
     for node in written.nodes() {
-        names.push((node.clone(), world.resolve(&node).await?));
+        let (cluster, name) = world.locate(&node).await?;
+        members.extend(managed_nodes(&cluster, |_| true));
+        names.push((node, name));
     }
-    let members = managed_nodes(world.cluster()?, |_| true);
-    Ok(written.partition(&names, &members))
+    let members = Vec::from_iter(members);
+    let partition = written.partition(&names, &members);
+    partition
+        .check(&members)
+        .map_err(|error| StepError::mistake(error.to_string()))?;
+    Ok(partition)
 }
 
 /// Drops the packets from the first node to the second, but not those in the other direction.

@@ -78,6 +78,7 @@ fn injects(
         kinds,
         duration: *duration,
         has_scope: !matches!(scope, Scope::Members | Scope::Minority),
+        is_in_dependency: false,
         spares_majority: *scope == Scope::Minority,
     };
     effects.push(Effect::InjectsRandom(faults));
@@ -119,6 +120,7 @@ async fn inject_sparing(
 }
 
 /// Injects random faults into the managed nodes, and also into these [dependencies](../how-to/dependencies.md#random-faults).
+/// The name of a cluster stands for all its nodes.
 ///
 /// ```gherkin
 /// When I inject random kills and cuts for 30 seconds, including DB

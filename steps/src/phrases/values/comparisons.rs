@@ -33,6 +33,7 @@ fn rise_of(value: &ValueText, nodes: &NodesRef) -> Rise {
     Rise {
         value: value.to_string(),
         nodes: nodes.to_string(),
+        cluster: None,
     }
 }
 
@@ -186,7 +187,10 @@ async fn await_rise(
     nodes: &NodesRef,
     within: Within,
 ) -> Verdict {
-    let rise = rise_of(value, nodes);
+    let rise = Rise {
+        cluster: world.cluster()?.name().cloned(),
+        ..rise_of(value, nodes)
+    };
     let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
     let comparison = Comparison::RisesBy {
         by,

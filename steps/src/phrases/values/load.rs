@@ -29,7 +29,7 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(10);
 pub(crate) const LOAD: Companion = Companion(&["I keep sending", "I keep writing"]);
 pub(crate) const SENDING: Companion = Companion(&["I keep sending"]);
 
-const PHRASE: Declaration = Topic::Values.phrase();
+const PHRASE: Declaration = Topic::Values.phrase().of_load();
 
 pub(crate) fn check_aim(nodes: &NodesRef) -> Result<(), String> {
     match nodes.node() {

@@ -10,8 +10,9 @@ use trellis_settings::suggest;
 
 use super::{Checked, Checker};
 use crate::file::{
+    needed::NeededNodes,
     raw::{RawFile, RawNeed, Spanned},
-    sample::{Neighbours, Outline},
+    sample::{NeededOutline, Neighbours},
     source::Source,
     stub::STUB,
 };
@@ -25,11 +26,34 @@ impl Checker<'_> {
     }
 
     /// What templates see of the applications in `needs`.
-    pub(super) fn needed_outlines(&self, raw: &RawFile) -> Checked<BTreeMap<String, Outline>> {
-        let needs = raw.needs.iter();
-        needs
-            .map(|(name, need)| Ok((name.clone(), self.needed_outline(need)?)))
-            .collect()
+    pub(super) fn needed_outlines(
+        &self,
+        raw: &RawFile,
+    ) -> Checked<BTreeMap<String, NeededOutline>> {
+        let mut outlines = BTreeMap::new();
+        let mut owners = BTreeMap::new();
+        for (name, need) in &raw.needs {
+            let outline = self.needed_outline(name, need)?;
+            let nodes = &outline.nodes;
+            for node in nodes.names.iter().chain([&nodes.cluster]) {
+                let owner = *owners.entry(node.clone()).or_insert(name);
+                if owner != name {
+                    let message =
+                        format!("{node} is a name in both `needs.{owner}` and `needs.{name}`");
+                    return Err(self
+                        .at(need.span(), message)
+                        .with_help("rename one of them"));
+                }
+            }
+            if nodes.names.len() > 1 && nodes.cluster.as_str() == "NODE" {
+                let message = "NODE_1 would be a node of both this dependency and the application";
+                return Err(self
+                    .at(need.span(), message)
+                    .with_help("rename the dependency"));
+            }
+            outlines.insert(name.clone(), outline);
+        }
+        Ok(outlines)
     }
 
     fn needed_file(&self, need: &Spanned<RawNeed>) -> Checked<PathBuf> {
@@ -49,27 +73,42 @@ impl Checker<'_> {
         Ok(path)
     }
 
-    fn needed_outline(&self, need: &Spanned<RawNeed>) -> Checked<Outline> {
+    fn needed_outline(&self, name: &str, need: &Spanned<RawNeed>) -> Checked<NeededOutline> {
         let source = Source::load(&self.needed_file(need)?)?;
         let checker = Checker::new(&source);
-        let Some(wanted) = need.get_ref().kind() else {
-            return checker.outline(&source.raw, None);
-        };
+        let wanted = need
+            .get_ref()
+            .kinds()
+            .map_err(|it| self.at(need.span(), it))?;
+        let nodes = NeededNodes::new(name, wanted);
+        let nodes = nodes.map_err(|error| self.at(need.span(), error.to_string()))?;
+        if nodes.kinds.is_empty() {
+            let outlines = vec![checker.outline(&source.raw, None)?; nodes.names.len()];
+            return Ok(NeededOutline { nodes, outlines });
+        }
         let kinds = checker.merged(&source.raw, &source.written)?;
-        let Some((kind, raw)) = kinds.iter().find(|(kind, _)| kind.as_str() == wanted) else {
-            let message = format!("{} has no kind {wanted:?}", need.get_ref().file());
-            let help = suggest(wanted, kinds.keys().map(KindName::as_str));
-            return Err(self.at(need.span(), message).with_help(help));
+        let outline = |wanted: &KindName| {
+            let Some(raw) = kinds.get(wanted) else {
+                let message = format!(
+                    "{} has no kind {:?}",
+                    need.get_ref().file(),
+                    wanted.as_str()
+                );
+                let help = suggest(wanted.as_str(), kinds.keys().map(KindName::as_str));
+                return Err(self.at(need.span(), message).with_help(help));
+            };
+            checker.outline(raw, Some(wanted))
         };
-        checker.outline(raw, Some(kind))
+        let outlines = nodes.kinds.values().map(outline).collect::<Checked<_>>()?;
+        Ok(NeededOutline { nodes, outlines })
     }
 }
 
 impl Neighbours {
-    pub(super) fn needed_kinds(&self) -> BTreeMap<String, KindName> {
+    pub(super) fn needed_nodes(&self) -> BTreeMap<String, NeededNodes> {
         let needs = self.needs.iter();
         needs
-            .filter_map(|(name, outline)| Some((name.clone(), outline.kind.clone()?)))
+            .map(|(name, outline)| (name.clone(), outline.nodes.clone()))
             .collect()
     }
 }

@@ -222,6 +222,7 @@ fn with_data_of(outer: &Step, mut step: Step) -> Step {
 
 /// What `step` does, if it is a valid step with a function of its own.
 pub(super) fn meaning_of(step: &Step) -> Option<Meaning> {
+    let step = &*crate::world::split_step(step).1;
     let Found::One(definition, values) = &Definitions::get().find(&step.value) else {
         return None;
     };

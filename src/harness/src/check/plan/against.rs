@@ -105,6 +105,9 @@ impl Planner<'_> {
 
     /// The managed nodes, or those of the kept cluster that stand in for them.
     pub(super) fn members(&self) -> Vec<NodeName> {
+        if self.clusters.current.is_some() {
+            return Vec::from_iter(self.nodes_of(&self.clusters.current));
+        }
         let kept = self.kept.iter().flat_map(|it| it.layout.nodes.keys());
         self.managed.iter().chain(kept).cloned().collect()
     }

@@ -9,14 +9,16 @@ use trellis_scenario::Upcoming;
 
 use super::{Definition, Planner, nodes::are_different};
 use crate::{
-    phrase::{Absence, Effect, EffectClaim, Meaning, StepArguments},
-    world::StepKey,
+    phrase::{Absence, Effect, EffectClaim, Meaning, Rise, StepArguments},
+    world::{ClusterKey, StepKey},
 };
 
 /// A fault that no step has healed so far.
 pub(super) struct OpenFault {
     step: StepKey,
     operation: Operation,
+    /// The cluster in which its step has run.
+    cluster: ClusterKey,
     /// `None` for a role, or for the whole network.
     node: Option<NodeName>,
     upcoming: Upcoming,
@@ -54,7 +56,10 @@ impl Planner<'_> {
     ) {
         let claim = meaning.claim();
         let key = (self.step_number, step.value.clone());
-        let index = self.windows.begin(definition, step.values, meaning, key);
+        let cluster = self.clusters.current.clone();
+        let index = self
+            .windows
+            .begin(definition, step.values, meaning, cluster.clone(), key);
         if matches!(
             claim,
             Some(EffectClaim::Logs | EffectClaim::LogsNowhere | EffectClaim::NeverLogs)
@@ -63,6 +68,7 @@ impl Planner<'_> {
             self.plan.log_windows.extend(first.cloned());
         }
         if let Some(EffectClaim::Rises(rise) | EffectClaim::NeverRises(rise)) = claim {
+            let rise = Rise { cluster, ..rise };
             for (position, action) in self.windows.actions().into_iter().enumerate() {
                 let rising = self.plan.rising.entry(action.clone()).or_default();
                 *rising.entry(rise.clone()).or_default() |= position == 0;
@@ -104,6 +110,7 @@ impl Planner<'_> {
             .extend(nodes.into_iter().map(|node| OpenFault {
                 step: (self.step_number, step.value.clone()),
                 operation,
+                cluster: self.clusters.current.clone(),
                 node,
                 upcoming,
             }));
@@ -114,7 +121,7 @@ impl Planner<'_> {
             let planned = self
                 .plan
                 .probes
-                .entry(fault.step.clone())
+                .entry((fault.step.clone(), self.clusters.current.clone()))
                 .or_insert(absence);
             *planned = absence.max(*planned);
         }
@@ -122,7 +129,15 @@ impl Planner<'_> {
 
     /// In doubt a fault counts as healed, since a checkpoint would change its timing.
     fn heal(&mut self, node: Option<&NodeName>, is_healed: impl Fn(&OpenFault) -> bool) {
-        self.open_faults
-            .retain(|it| !is_healed(it) || are_different(it.node.as_ref(), node));
+        let current = &self.clusters.current;
+        // All clusters share the network. A step about several nodes may name those of a dependency.
+        let is_elsewhere = |it: &OpenFault| {
+            it.cluster != *current
+                && it.operation != DisturbNetwork
+                && (node.is_none() || it.node.is_none())
+        };
+        self.open_faults.retain(|it| {
+            !is_healed(it) || are_different(it.node.as_ref(), node) || is_elsewhere(it)
+        });
     }
 }

@@ -2,16 +2,28 @@
 
 use cucumber::gherkin::Step;
 
-use super::Planner;
-use crate::{phrase::Position, world::Definition};
+use super::{Defined, Planner};
+use crate::phrase::Position;
 
 impl Planner<'_> {
     /// Refuses each of the `steps` of a scenario that lacks a companion.
-    pub(super) fn check_companions(&mut self, steps: &[(&Definition, &Step)]) {
+    pub(super) fn check_companions(&mut self, steps: &[(&Defined, &Step)]) {
         if self.uncertain {
             return;
         }
-        for (index, (definition, step)) in steps.iter().enumerate() {
+        for (
+            index,
+            (
+                Defined {
+                    definition,
+                    cluster,
+                },
+                step,
+            ),
+        ) in steps.iter().enumerate()
+        {
+            // Each cluster has its own load, clients and chain.
+            let is_local = definition.keeps_load() || !definition.subjects().is_empty();
             let needs = definition.declaration.into_iter();
             let lacking = needs
                 .flat_map(|it| it.companions)
@@ -23,16 +35,21 @@ impl Planner<'_> {
                     };
                     // A step of another crate may be a composite one that runs the companion.
                     let is_there = others.iter().any(|(other, _)| {
-                        other
-                            .declaration
-                            .is_none_or(|it| it.counts_as.contains(needed))
+                        let is_near = !is_local || other.cluster == *cluster;
+                        let declared = other.definition.declaration;
+                        declared.is_none_or(|it| is_near && it.counts_as.contains(needed))
                     });
                     (!is_there).then_some((needed, place))
                 });
             if let Some((needed, place)) = lacking {
                 let needed = needed.0.join("` or `");
                 let message = format!("{:?} needs a step `{needed}` {place}", step.value);
-                let help = "add that step, or remove this one".to_owned();
+                let help = if is_local && steps.iter().any(|(it, _)| it.cluster != *cluster) {
+                    "add that step for the same cluster, or begin both with the same `in ..,`"
+                } else {
+                    "add that step, or remove this one"
+                };
+                let help = help.to_owned();
                 self.problem(step, message, Some(help));
             }
         }

@@ -1,63 +1,59 @@
-//! Dependencies in a plan: a step that names the node of one is checked against the file of that node.
+//! The dependencies of an application, as the check knows them.
 
-use trellis_domain::NodeName;
-use trellis_sessions::ScenarioApp;
+use std::{cell::RefCell, rc::Rc, sync::Arc};
 
-use super::Planner;
+use trellis_apps::NeededNodes;
+use trellis_sessions::Needed;
+
+use super::{Lookup, Planner, chains::Refusals, overrides::Samples};
 use crate::{
-    phrase::Reach,
-    world::{Definition, SuiteApp},
+    check::{AppFacts, OwnPhrases, problem::Problem},
+    world::SuiteApp,
 };
 
-/// How the current step treats dependencies.
-#[derive(Default)]
-pub(super) struct Focus {
-    pub(super) accepts_dependencies: bool,
-    /// The dependency in whose cluster it runs.
-    pub(super) app: Option<SuiteApp>,
+/// One dependency. All scenarios of its application share this.
+pub(crate) struct NeededCluster {
+    pub(super) nodes: NeededNodes,
+    pub(super) facts: AppFacts,
+    /// The phrases of its file.
+    pub(super) phrases: Arc<OwnPhrases>,
+    /// The mistakes in those, until a step has reported them.
+    pub(super) mistakes: RefCell<Vec<Problem>>,
+    /// Those of a [`Lookup`] are by the name of an application, which another one may have too.
+    pub(super) caches: RefCell<(Samples, Refusals)>,
+}
+
+impl NeededCluster {
+    fn new(needed: Needed<'_>, dependent: &AppFacts) -> Self {
+        let app = SuiteApp::from(needed.app.clone());
+        let file = needed.app.file.as_ref();
+        let (phrases, mistakes) = file.map_or_default(|it| OwnPhrases::of(it.file()));
+        Self {
+            nodes: needed.nodes,
+            facts: AppFacts {
+                name: app.name().clone(),
+                capabilities: app.inner.application().capabilities(),
+                subjects: app.subjects(),
+                missing: dependent.missing.clone(),
+                registered: Some(app),
+            },
+            phrases: Arc::new(phrases),
+            mistakes: RefCell::new(mistakes),
+            caches: RefCell::default(),
+        }
+    }
 }
 
 impl Planner<'_> {
-    pub(super) fn focus_of(&self, phrase: &Definition, values: &[String]) -> Focus {
-        let has_cluster = !self.managed.is_empty() || self.borrowed.is_attached();
-        let node = phrase.focus(values).filter(|_| has_cluster);
-        let app = node.and_then(|node| self.dependency(node.name()?));
-        Focus {
-            accepts_dependencies: !self.managed.is_empty() && phrase.reach() != Reach::Members,
-            app: app.cloned().map(SuiteApp::from),
-        }
-    }
-
-    /// The application that the current step uses.
-    pub(super) fn step_app(&self) -> Option<&SuiteApp> {
-        self.focus
-            .app
-            .as_ref()
-            .or_else(|| self.app_facts()?.registered.as_ref())
-    }
-
-    /// The application of `name`, if that is the node of a dependency. The scenario's own nodes take precedence.
-    pub(super) fn dependency(&self, name: &NodeName) -> Option<&ScenarioApp> {
-        let mut nodes = self.dependencies().into_iter();
-        nodes
-            .find(|(node, _)| node == name && !self.knows(name))
-            .map(|(_, app)| app)
-    }
-
-    pub(super) fn dependencies(&self) -> Vec<(NodeName, &ScenarioApp)> {
-        let app = self.app_facts().and_then(|app| app.registered.as_ref());
-        app.map_or_default(|app| app.inner.needed_nodes())
-    }
-
-    /// Why the current step cannot name this dependency.
-    pub(super) fn refusal_of_dependency(&self, name: &NodeName) -> Option<String> {
-        if self.managed.is_empty() {
-            return Some(format!(
-                "the dependency {name} starts with the first managed node, and the scenario has none so far"
-            ));
-        }
-        (!self.focus.accepts_dependencies).then(|| {
-            format!("{name} is a dependency, and this step is only for the members of the cluster")
-        })
+    /// The dependencies of the scenario's application, directly or not.
+    pub(super) fn needed_clusters(&self, lookup: &mut Lookup) -> Rc<[NeededCluster]> {
+        let Some(facts) = self.app_facts() else {
+            return Rc::default();
+        };
+        let needed = lookup.needed.entry(facts.name.clone()).or_insert_with(|| {
+            let all = facts.registered.iter().flat_map(|it| it.inner.all_needed());
+            all.map(|it| NeededCluster::new(it, facts)).collect()
+        });
+        Rc::clone(needed)
     }
 }

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use cucumber::gherkin::Step;
 
-use super::{Lookup, Planner};
+use super::{Defined, Lookup, Planner};
 use crate::{
-    check::{own_phrases::composite_phrase, undefined::Vocabulary},
+    check::{OwnPhrases, own_phrases::composite_phrase, undefined::Vocabulary},
     phrase::{CHAIN, SnapshotEffect},
-    world::{Definition, Expansion},
+    world::{Expansion, aimed_text, split_step},
 };
 
 impl Planner<'_> {
@@ -17,18 +17,13 @@ impl Planner<'_> {
         &mut self,
         step: &Step,
         lookup: &mut Lookup,
-    ) -> Option<Vec<(&'static Definition, Step)>> {
+    ) -> Option<Vec<(Defined, Step)>> {
         let own = self.app_facts().and_then(|app| lookup.own.get(&app.name));
         let own = own.cloned().unwrap_or_default();
         if self.loaded.unfilled.contains(&step.position.line) {
             return None;
         }
-        let found = own.find(&step.value).transpose();
-        let found = found.or_else(|| composite_phrase(&step.value).transpose())?;
-        let expansion = found.and_then(|phrase| {
-            let failed = |it| format!("the phrase {:?} {it}", phrase.written.expression);
-            own.expand(phrase, step).map_err(failed)
-        });
+        let expansion = expansion_of(step, &own).or_else(|| self.aimed_expansion(step, &own))?;
         Some(match expansion {
             Ok(expansion) => self.follow(expansion, lookup),
             Err(message) => {
@@ -40,11 +35,29 @@ impl Planner<'_> {
         })
     }
 
-    fn follow(
+    /// That of a step which begins with a cluster. The phrases of that cluster's file come before the scenario's `own`.
+    fn aimed_expansion(
         &mut self,
-        expansion: Expansion,
-        lookup: &mut Lookup,
-    ) -> Vec<(&'static Definition, Step)> {
+        step: &Step,
+        own: &OwnPhrases,
+    ) -> Option<Result<Expansion, String>> {
+        let (name, step) = split_step(step);
+        let name = name?;
+        let needed = self.clusters.find(&name)?;
+        for mistake in needed.mistakes.take() {
+            self.problems.add(mistake);
+        }
+        let expansion =
+            expansion_of(&step, &needed.phrases).or_else(|| expansion_of(&step, own))?;
+        Some(expansion.map(|mut expansion| {
+            for inner in &mut expansion.steps {
+                inner.step.value = aimed_text(&name, &inner.step.value);
+            }
+            expansion
+        }))
+    }
+
+    fn follow(&mut self, expansion: Expansion, lookup: &mut Lookup) -> Vec<(Defined, Step)> {
         let ((file, line), mut defined) = (&expansion.place, Vec::new());
         for inner in &expansion.steps {
             self.origin = (!inner.is_outer).then(|| format!("{} ({file}:{line})", inner.origin()));
@@ -64,6 +77,16 @@ impl Planner<'_> {
 
     /// Reports a step without a phrase, or with one of another application.
     pub(super) fn undefined(&mut self, phrase: Arc<str>, step: &Step, lookup: &Lookup) {
+        let mut needed = self.clusters.needed.iter();
+        if let Some(needed) = needed.find(|it| !matches!(it.phrases.find(&step.value), Ok(None))) {
+            let name = &needed.nodes.cluster;
+            let message = format!("{:?} is a phrase of the dependency {name}", step.value);
+            return self.problem(
+                step,
+                message,
+                Some(format!("begin the step with `in {name},`")),
+            );
+        }
         let mut apps = self.facts.apps.iter().map(|it| &it.name);
         let defines = |name: &&_| {
             lookup
@@ -89,4 +112,14 @@ impl Planner<'_> {
             .undefined
             .add(phrase, step, &self.loaded.text, vocabulary);
     }
+}
+
+/// The steps that `step` stands for, if it has a phrase among `own` or one of `expands!`.
+fn expansion_of(step: &Step, own: &OwnPhrases) -> Option<Result<Expansion, String>> {
+    let found = own.find(&step.value).transpose();
+    let found = found.or_else(|| composite_phrase(&step.value).transpose())?;
+    Some(found.and_then(|phrase| {
+        let failed = |it| format!("the phrase {:?} {it}", phrase.written.expression);
+        own.expand(phrase, step).map_err(failed)
+    }))
 }

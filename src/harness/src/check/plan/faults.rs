@@ -1,5 +1,7 @@
 //! Faults in a plan.
 
+use std::collections::BTreeSet;
+
 use cucumber::gherkin::Step;
 use trellis_domain::{Impact, NodeName, Operation};
 use trellis_scenario::FaultKind;
@@ -7,7 +9,7 @@ use trellis_sessions::kv::KvFeature;
 
 use super::{Planner, nodes::are_different};
 use crate::{
-    phrase::{Groups, NodeRef},
+    phrase::{Effect, Groups, NodeRef},
     world::SuiteApp,
 };
 
@@ -28,6 +30,9 @@ impl Planner<'_> {
 
     pub(super) fn prepare_for(&mut self, operation: Operation) {
         self.plan.faults.add(operation);
+        if let Some(planned) = self.planned_dependency() {
+            planned.faults.add(operation);
+        }
         self.plan.loses_writes |=
             matches!(operation, Operation::CutPower | Operation::DisturbSyncs);
     }
@@ -90,14 +95,34 @@ impl Planner<'_> {
         let Some(names) = groups.nodes().map(named).collect::<Option<Vec<_>>>() else {
             return;
         };
-        let members = self.members();
+        let mut members = BTreeSet::from_iter(self.members());
+        members.extend(
+            names
+                .iter()
+                .flat_map(|(node, _)| self.nodes_of(&self.cluster_of(node))),
+        );
+        let members = Vec::from_iter(members);
         if let Err(error) = groups.partition(&names, &members).check(&members) {
             self.problem(step, error.to_string(), None);
         }
     }
 
+    /// Notes the cluster of the node that a step with these `effects` isolates.
+    pub(super) fn follow_isolation(&mut self, effects: &[Effect]) {
+        let node = effects.iter().find_map(|it| match it {
+            Effect::Does(_, node) => Some(node),
+            _ => None,
+        });
+        // `I isolate the isolated node` needs an earlier one.
+        if let Some(node) =
+            node.filter(|it| effects.contains(&Effect::Isolates) && !it.is_isolated())
+        {
+            self.isolated_in = Some(self.cluster_of(node));
+        }
+    }
+
     pub(super) fn check_isolated(&mut self, step: &Step) {
-        if !self.has_isolated && !self.uncertain {
+        if self.isolated_in.is_none() && !self.uncertain {
             self.problem(step, crate::world::NONE_ISOLATED.to_owned(), None);
         }
     }

@@ -1,11 +1,13 @@
 //! What the plans of all scenarios share.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{collections::HashMap, rc::Rc, sync::Arc};
 
 use cucumber::gherkin::Step;
 use trellis_domain::AppName;
 
-use super::{chains::Refusals, overrides::Samples, snapshots::SnapshotStore};
+use super::{
+    chains::Refusals, dependencies::NeededCluster, overrides::Samples, snapshots::SnapshotStore,
+};
 use crate::{
     check::{OwnPhrases, SuiteFacts},
     world::{Definitions, Found},
@@ -17,6 +19,8 @@ pub(crate) struct Lookup {
     steps: HashMap<String, Found>,
     /// The phrases of the file of each application.
     pub(in crate::check) own: HashMap<AppName, Arc<OwnPhrases>>,
+    /// The dependencies of each application.
+    pub(super) needed: HashMap<AppName, Rc<[NeededCluster]>>,
     pub(super) samples: Samples,
     pub(super) refusals: Refusals,
     pub(super) snapshots: SnapshotStore,
@@ -32,6 +36,7 @@ impl Lookup {
 
     /// Whether `text` is a step with any application.
     pub(in crate::check) fn is_step(&self, text: &str) -> bool {
+        let text = crate::world::split_text(text).1;
         !matches!(Definitions::get().find(text), Found::Undefined(_))
             || self
                 .own

@@ -22,6 +22,15 @@ pub(super) struct Names {
     pub(super) has_transactions: bool,
 }
 
+impl Names {
+    /// Exchanges the names that belong to the chain of one cluster. Recorded values belong to the scenario.
+    pub(super) fn swap_chain(&mut self, other: &mut Self) {
+        let values = self.recorded.remove_entry(&Recorded::Value);
+        std::mem::swap(self, other);
+        self.recorded.extend(values);
+    }
+}
+
 impl Planner<'_> {
     /// Adds a wallet of the node `home`.
     pub(super) fn open_wallet(&mut self, name: String, account: u64, home: NodeName, step: &Step) {

@@ -7,7 +7,7 @@ use trellis_domain::{
 };
 
 use super::{Planner, names::Names};
-use crate::{phrase::NodeRef, world::ALREADY_RUNNING};
+use crate::{check::AppFacts, phrase::NodeRef, world::ALREADY_RUNNING};
 
 impl Planner<'_> {
     /// Forgets a cluster whose nodes are all down, since another one is declared.
@@ -23,6 +23,7 @@ impl Planner<'_> {
         self.down.clear();
         self.names = Names::default();
         self.described = None;
+        self.end_dependencies();
     }
 
     /// Adds a managed node.
@@ -38,6 +39,9 @@ impl Planner<'_> {
     }
 
     pub(super) fn mention(&mut self, node: &NodeRef, step: &Step) {
+        if let Some(message) = self.refusal_of_aim(node).filter(|_| !self.uncertain) {
+            return self.problem(step, message, None);
+        }
         if node.is_isolated() {
             return self.check_isolated(step);
         }
@@ -50,22 +54,12 @@ impl Planner<'_> {
         let Some(name) = node.name() else {
             return self.check_leaders(step);
         };
-        if self.uncertain || self.borrowed.is_attached() || self.knows(name) {
+        if self.uncertain || self.borrowed.is_attached() || !self.clusters_with(name).is_empty() {
             return;
-        }
-        if self.dependency(name).is_some() {
-            if let Some(message) = self.refusal_of_dependency(name) {
-                self.problem(step, message, None);
-            }
-            return;
-        }
-        let mut known = self.known_nodes();
-        if self.focus.accepts_dependencies {
-            known.extend(self.dependencies().into_iter().map(|(node, _)| node));
         }
         let unknown = UnknownNode {
             name: name.as_str().to_owned(),
-            known,
+            known: self.nameable_nodes(),
         };
         self.problem(step, unknown.to_string(), None);
     }
@@ -121,10 +115,9 @@ impl Planner<'_> {
         }
         let has = match self.dependency(name) {
             // The network belongs to the cluster of the scenario.
-            Some(app) if operation != Operation::DisturbNetwork => app
-                .application()
-                .capabilities()
-                .intersection(self.facts.backend),
+            Some(app) if operation != Operation::DisturbNetwork => {
+                app.capabilities.intersection(self.facts.backend)
+            }
             _ => self.capabilities()?,
         };
         (!has.contains(needs)).then_some(Refusal::Incapable {
@@ -155,13 +148,35 @@ impl Planner<'_> {
         self.app_facts().map(|app| app.capabilities)
     }
 
+    /// The application of `name`, if that is a node of a dependency other than the current cluster.
+    pub(super) fn dependency(&self, name: &NodeName) -> Option<&AppFacts> {
+        let key = self
+            .clusters_with(name)
+            .pop()
+            .filter(|it| *it != self.clusters.current)??;
+        Some(&self.clusters.find(&key)?.facts)
+    }
+
+    /// Whether `name` is that of another cluster, or of one of its nodes.
+    pub(super) fn is_name_of_other(&self, name: &NodeName) -> bool {
+        match &self.clusters_with(name)[..] {
+            [] => self.clusters.find(name).is_some(),
+            [key] => *key != self.clusters.current,
+            _ => true,
+        }
+    }
+
     pub(super) fn known_nodes(&self) -> Vec<NodeName> {
-        let known = self.managed.iter().chain(self.borrowed.names());
+        let borrowed = self
+            .borrowed
+            .names()
+            .filter(|_| self.clusters.current.is_none());
+        let known = self.managed.iter().chain(borrowed);
         known.cloned().collect()
     }
 
     pub(super) fn knows(&self, name: &NodeName) -> bool {
-        self.managed.contains(name) || self.borrowed.has(name)
+        self.managed.contains(name) || self.clusters.current.is_none() && self.borrowed.has(name)
     }
 
     fn plan_operation(&mut self, node: NodeName, operation: Operation, step: &Step) {

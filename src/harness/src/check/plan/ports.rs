@@ -17,7 +17,7 @@ impl Planner<'_> {
             return self.problem(step, message.to_owned(), Some(help));
         }
         let Some(own) = self.step_app() else { return };
-        let dependencies = self.dependencies().into_iter().map(|(_, app)| app);
+        let dependencies = own.inner.all_needed().into_iter().map(|it| it.app);
         let mut known = BTreeSet::new();
         for app in dependencies.chain([&own.inner]) {
             let of_kinds = app.file.iter().flat_map(|it| it.file().port_names());

@@ -94,7 +94,14 @@ impl Planner<'_> {
             .registered
             .as_ref()
             .is_some_and(|app| app.inner.file.is_some());
-        let help = if has_file && subject == KEY_VALUE {
+        let mut needed = self.clusters.needed.iter();
+        let other = needed.find(|it| it.facts.subjects.contains(&subject));
+        let help = if let Some(other) = other {
+            format!(
+                "if you mean the dependency, begin the step with `in {},`",
+                other.nodes.cluster
+            )
+        } else if has_file && subject == KEY_VALUE {
             "add `roles.leader` or a [client] table to its file".to_owned()
         } else {
             help
@@ -102,8 +109,16 @@ impl Planner<'_> {
         self.problem(step, message, Some(help));
     }
 
-    /// The scenario's application, if the suite has it.
+    /// The application that the current step uses.
+    pub(super) fn step_app(&self) -> Option<&SuiteApp> {
+        self.app_facts()?.registered.as_ref()
+    }
+
+    /// The application of the current cluster, if the suite has it.
     pub(super) fn app_facts(&self) -> Option<&AppFacts> {
+        if let Some(needed) = self.clusters.dependency() {
+            return Some(&needed.facts);
+        }
         let mut apps = self.facts.apps.iter();
         let described = self.described.as_ref().map(|described| &described.app);
         match self.app.as_ref().or(described) {

@@ -29,6 +29,8 @@ pub struct Rise {
     pub value: String,
     /// Its nodes, likewise.
     pub nodes: String,
+    /// The dependency in which the step runs. The check fills it in.
+    pub cluster: Option<NodeName>,
 }
 
 /// The keys that a claim expects to be missing.

@@ -31,7 +31,10 @@ fn supplied(state: &State) -> Vec<String> {
     let variable = |name: &str| state.lookup(name).unwrap_or_default();
     let mut nodes = vec![variable("node"), variable("member")];
     nodes.extend(variable("nodes").try_iter().into_iter().flatten());
-    nodes.extend(members(&variable("needs")));
+    for needed in members(&variable("needs")) {
+        let listed = needed.get_attr("nodes").unwrap_or_default();
+        nodes.extend(listed.try_iter().into_iter().flatten());
+    }
 
     let mut paths = members(&variable("tls"));
     paths.extend(variable("app").get_attr("dir"));

@@ -244,7 +244,10 @@ impl Planned {
             });
         }
         let is_named = |node: &NodeName| self.nodes.contains(node);
-        let halves: (BTreeSet<_>, _) = all.iter().chain(&self.nodes).cloned().partition(is_named);
+        // As in the table of a step, `the other nodes` include those of each dependency that is named.
+        let owners = self.nodes.iter().map(|it| context.cluster.of_node(it));
+        let peers = owners.flat_map(|cluster| managed(cluster, |_| true));
+        let halves: (BTreeSet<_>, _) = all.iter().cloned().chain(peers).partition(is_named);
         Box::new(NetworkFault::Partition(vec![halves.0, halves.1]))
     }
 }

@@ -36,16 +36,39 @@ impl Scope {
         kinds: &[FaultKind],
         duration: Duration,
     ) -> StepResult<Schedule> {
-        self.check(kinds).map_err(StepError::mistake)?;
-        for name in self.named() {
+        let scope = self.with_nodes_of(|name| {
+            let mut needed = context.cluster.dependencies().iter();
+            let cluster = needed.find(|it| it.name() == Some(name));
+            let cluster = cluster.filter(|_| context.cluster.node(name).is_err())?;
+            Some(super::inject::available(cluster))
+        });
+        scope.check(kinds).map_err(StepError::mistake)?;
+        for name in scope.named() {
             context.cluster.of_node(name).node(name)?;
-            if matches!(self, Self::Including(_)) && context.cluster.node(name).is_ok() {
+            if matches!(scope, Self::Including(_)) && context.cluster.node(name).is_ok() {
                 return Err(StepError::mistake(format!(
                     "`including` is for the nodes of `needs`, and {name} is a member of the cluster"
                 )));
             }
         }
-        Schedule::draw_in(self, context, source, kinds, duration)
+        Schedule::draw_in(scope, context, source, kinds, duration)
+    }
+
+    /// The same with the nodes of each cluster in place of its name. `nodes_of` gives `None` for the name of a node.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_nodes_of(self, nodes_of: impl Fn(&NodeName) -> Option<Vec<NodeName>>) -> Self {
+        let spread = |names: Vec<NodeName>| {
+            let names = names.into_iter();
+            names
+                .flat_map(|name| nodes_of(&name).unwrap_or_else(|| vec![name]))
+                .collect()
+        };
+        match self {
+            Self::Including(names) => Self::Including(spread(names)),
+            Self::Only(names) => Self::Only(spread(names)),
+            Self::Members | Self::Minority => self,
+        }
     }
 
     /// Refuses `kinds` that cannot hit the named nodes.
@@ -65,7 +88,7 @@ impl Scope {
                 Err(format!("random {kind} cannot be limited to some nodes"))
             }
             (Self::Only(nodes), _) if nodes.len() < 2 && kinds.iter().any(|it| it.has_peer()) => {
-                Err("a cut needs two nodes; name both ends, or write `including`".to_owned())
+                Err("a cut needs two nodes; name both ends, write `including`, or begin the step with the name of their cluster, as in `in DB, `".to_owned())
             }
             _ => Ok(()),
         }

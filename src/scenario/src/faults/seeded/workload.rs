@@ -87,6 +87,12 @@ impl Workload for RandomFaults {
             Ok(scope) => scope,
             Err(mistake) => return plan.refuse(format!("{self}: {mistake}")),
         };
+        let scope = scope.with_nodes_of(|name| {
+            let cluster = plan.needed.iter().find(|(cluster, _)| cluster == name);
+            cluster
+                .filter(|_| !nodes.contains(name))
+                .map(|(_, nodes)| nodes.clone())
+        });
         for name in scope.named() {
             if !nodes.contains(name) && !plan.dependencies.contains(name) {
                 plan.refuse(format!("{self}: there is no node {name}"));

@@ -1,0 +1,162 @@
+//! The clusters of a plan: a step is checked against the nodes and the file of the cluster in which it runs.
+//!
+//! As in the World, the fields of the planner describe one cluster, and a step in another one exchanges them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    mem::{replace, swap},
+    rc::Rc,
+};
+
+use cucumber::gherkin::Step;
+use trellis_bootstrap::DescribedCluster;
+use trellis_domain::{AppName, KindName, NodeName};
+
+use super::{
+    Planner, chains::PlannedChain, dependencies::NeededCluster, names::Names, overrides::Overrides,
+    snapshots::PlannedSnapshots,
+};
+use crate::{
+    phrase::Effect,
+    world::{ClusterKey, PlannedDependency},
+};
+
+/// The clusters of a scenario.
+#[derive(Default)]
+pub(super) struct Clusters {
+    /// The dependencies of its application.
+    pub(super) needed: Rc<[NeededCluster]>,
+    /// The one that the planner describes.
+    pub(super) current: ClusterKey,
+    parked: BTreeMap<ClusterKey, Parked>,
+}
+
+/// What the planner has for one cluster, while it describes another.
+#[derive(Default)]
+struct Parked {
+    app: Option<AppName>,
+    managed: BTreeSet<NodeName>,
+    described: Option<DescribedCluster>,
+    down: BTreeSet<NodeName>,
+    configured: Vec<(NodeName, Step)>,
+    has_victim: bool,
+    uses_kinds: bool,
+    kinds: HashMap<NodeName, Option<KindName>>,
+    names: Names,
+    overrides: Overrides,
+    chain: PlannedChain,
+    snapshots: PlannedSnapshots,
+    earlier_nodes: BTreeSet<NodeName>,
+}
+
+impl Clusters {
+    pub(super) fn find(&self, name: &NodeName) -> Option<&NeededCluster> {
+        self.needed.iter().find(|it| it.nodes.cluster == *name)
+    }
+
+    /// The dependency that the planner describes.
+    pub(super) fn dependency(&self) -> Option<&NeededCluster> {
+        self.find(self.current.as_ref()?)
+    }
+
+    /// The dependencies in which a step has run.
+    pub(super) fn used(&self) -> Vec<NodeName> {
+        self.parked.keys().flatten().cloned().collect()
+    }
+}
+
+impl Planner<'_> {
+    /// Whether the scenario has started its nodes, and with them the dependencies.
+    pub(super) fn has_started(&self) -> bool {
+        let own = self.clusters.parked.get(&None);
+        !own.map_or(&self.managed, |it| &it.managed).is_empty()
+    }
+
+    /// The nodes of a cluster so far. A dependency has them before it starts.
+    pub(super) fn nodes_of(&self, key: &ClusterKey) -> BTreeSet<NodeName> {
+        let parked = self.clusters.parked.get(key).map(|it| &it.managed);
+        let managed = parked.or((*key == self.clusters.current).then_some(&self.managed));
+        let needed = key.as_ref().and_then(|name| self.clusters.find(name));
+        let declared = needed.into_iter().flat_map(|it| &it.nodes.names);
+        managed
+            .into_iter()
+            .flatten()
+            .chain(declared)
+            .cloned()
+            .collect()
+    }
+
+    /// The clusters that have a node `name`. The current one hides all others, and so does the scenario's own.
+    pub(super) fn clusters_with(&self, name: &NodeName) -> Vec<ClusterKey> {
+        let has = |key: &ClusterKey| self.nodes_of(key).contains(name);
+        if has(&self.clusters.current) {
+            return vec![self.clusters.current.clone()];
+        }
+        if self.borrowed.has(name) || has(&None) {
+            return vec![None];
+        }
+        let needed = self.clusters.needed.iter();
+        needed
+            .map(|it| Some(it.nodes.cluster.clone()))
+            .filter(has)
+            .collect()
+    }
+
+    /// The requirements of the current cluster, if it is a dependency.
+    pub(super) fn planned_dependency(&mut self) -> Option<&mut PlannedDependency> {
+        let name = self.clusters.current.clone()?;
+        Some(self.plan.needed.entry(name).or_default())
+    }
+
+    /// Makes the fields describe the cluster `key`.
+    pub(super) fn turn_to(&mut self, key: &ClusterKey) {
+        if *key == self.clusters.current {
+            return;
+        }
+        let mut other = self.clusters.parked.remove(key).unwrap_or_default();
+        swap(&mut self.app, &mut other.app);
+        swap(&mut self.managed, &mut other.managed);
+        swap(&mut self.described, &mut other.described);
+        swap(&mut self.down, &mut other.down);
+        swap(&mut self.configured, &mut other.configured);
+        swap(&mut self.has_victim, &mut other.has_victim);
+        swap(&mut self.uses_kinds, &mut other.uses_kinds);
+        swap(&mut self.kinds, &mut other.kinds);
+        self.names.swap_chain(&mut other.names);
+        swap(&mut self.overrides, &mut other.overrides);
+        swap(&mut self.chain, &mut other.chain);
+        swap(&mut self.snapshots, &mut other.snapshots);
+        swap(&mut self.plan.nodes, &mut other.earlier_nodes);
+        let earlier = replace(&mut self.clusters.current, key.clone());
+        self.clusters.parked.insert(earlier, other);
+        self.follow_start();
+    }
+
+    /// Gives the current dependency its nodes, once the scenario has started its own.
+    fn follow_start(&mut self) {
+        let Some(needed) = self.clusters.dependency() else {
+            return;
+        };
+        let nodes = needed.nodes.clone();
+        self.app = Some(needed.facts.name.clone());
+        self.uses_kinds |= !nodes.kinds.is_empty();
+        if self.managed.is_empty() && self.has_started() {
+            let kinds = nodes
+                .names
+                .iter()
+                .map(|it| (it.clone(), nodes.kinds.get(it).cloned()));
+            self.kinds = kinds.collect();
+            self.managed.extend(nodes.names.iter().cloned());
+            self.snapshots.follow_cluster(&Effect::Founds(nodes.names));
+        }
+    }
+
+    /// Forgets the nodes of all dependencies, which end with the scenario's own cluster.
+    pub(super) fn end_dependencies(&mut self) {
+        for parked in self.clusters.parked.values_mut() {
+            parked.earlier_nodes.append(&mut parked.managed);
+            parked.down.clear();
+            parked.names = Names::default();
+        }
+    }
+}
