@@ -460,6 +460,7 @@ Feature: F
             kinds: vec![FaultKind::Kills],
             duration: Duration::from_secs(1),
             has_scope: false,
+            is_in_dependency: false,
             spares_majority: false,
         };
         let planned = |step: PickleStep<'_>| {
