@@ -156,7 +156,13 @@ fn a_proxy_of_the_web_example_that_does_not_resume_misses_shipments() {
     let shop = fs::read_to_string(trellis.path("apps/web/shop.py")).unwrap();
     trellis.write("apps/web/shop.py", &shop.replace(", headers=headers)", ")"));
     let run = trellis.call(&["test", "--name", "misses no shipment"]);
-    run.assert(1, &["at Then the proxy node answers shipments", "kind: violation"]);
+    run.assert(
+        1,
+        &[
+            "at Then the proxy node answers shipments",
+            "kind: violation",
+        ],
+    );
 }
 
 #[test]

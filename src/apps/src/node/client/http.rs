@@ -5,7 +5,9 @@ use reqwest::{
     header::{AUTHORIZATION, CONNECTION, CONTENT_LENGTH, CONTENT_TYPE},
 };
 use trellis_domain::Credential;
-use trellis_requests::{Escape, FORM, Filled, HTTP, JSON, METRICS, Protocol, Request, RequestKind, data, grpc};
+use trellis_requests::{
+    Escape, FORM, Filled, HTTP, JSON, METRICS, Protocol, Request, RequestKind, data, grpc,
+};
 use url::{Url, form_urlencoded};
 
 use super::{NodeClient, RequestError};
