@@ -7,10 +7,7 @@ use std::{collections::BTreeMap, ops::RangeInclusive, time::Duration};
 
 use trellis_domain::NodeName;
 
-use crate::{
-    Cluster, FaultKind, FaultPeriod, TimelineView,
-    timeline::{Member, cuts::is_majority},
-};
+use crate::{Cluster, FaultKind, FaultPeriod, TimelineView, timeline::Member};
 
 /// How long the other nodes may need to work without the victims of a fault, unless the application declares it.
 const FAILOVER: Duration = Duration::from_secs(15);
@@ -158,10 +155,11 @@ impl<'a> Excuses<'a> {
             let is_out = |member: &Member| {
                 faults_of(&member.name).any(|it| Self::are_given_by(it, Symptom::Failure))
             };
+            let (out, left): (Vec<_>, Vec<_>) = members.partition(|it| is_out(it));
             match symptom {
                 // Half of it may take over, as a standby does. So its clients must still show a success.
-                Symptom::Silence => is_majority(members, is_out),
-                _ => !is_majority(members, |it| !is_out(it)),
+                Symptom::Silence => left.is_empty() || out.len() > left.len(),
+                _ => out.len() >= left.len(),
             }
         })
     }

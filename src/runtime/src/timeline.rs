@@ -3,7 +3,7 @@
 //! Each cluster has its own, and enters its changes into those of the clusters that need it too.
 //! Operations write it before they return. Histories, workloads and invariants read it, and keep no copy.
 
-pub(crate) mod cuts;
+mod cuts;
 pub(crate) mod view;
 
 use std::{iter, sync::Arc, time::Duration, time::Instant};

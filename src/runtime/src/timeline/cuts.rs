@@ -79,7 +79,7 @@ impl TimelineView {
 }
 
 /// Whether more than half of `members` count.
-pub(crate) fn is_majority<'a>(
+fn is_majority<'a>(
     members: impl Iterator<Item = &'a Member>,
     counts: impl Fn(&Member) -> bool,
 ) -> bool {
