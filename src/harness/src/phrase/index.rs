@@ -309,7 +309,7 @@ fn words(text: &str) -> Vec<String> {
     let words = WORD.find_iter(&text).map(|it| it.as_str());
     let telling = words.filter(|word| !FILLERS.split(' ').any(|it| it == *word));
     let stems = telling.map(|word| match word {
-        "{count}" | "{amount}" | "{float}" => "{int}",
+        "{count}" | "{amount}" | "{float}" | "{status_code}" => "{int}",
         "{nodes}" => "{node}",
         "%" => "{percent}",
         _ => stem(word),
