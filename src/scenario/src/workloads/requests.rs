@@ -16,7 +16,7 @@ use trellis_apps::{AppFile, NodeClient, RepeatedRequest};
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_macros::async_trait;
 use trellis_report::Fact;
-use trellis_requests::{Request, ValueRef, template::check_functions};
+use trellis_requests::{Protocol, Request, ValueRef, template::check_functions};
 use trellis_runtime::{Excuses, Symptom};
 use trellis_settings::Limit;
 
@@ -186,6 +186,10 @@ impl Requests {
         let request = Arc::new(request.map_err(StepError::mistake)?);
         if !request.has_time_limit() {
             context.latencies().note_default_limit();
+        }
+        if request.speaks(Protocol::Socket) {
+            // No standard requires a reply, and the step may give up before the first request does.
+            *self.blame.lock() = Blame::Of(VerdictKind::Inconclusive);
         }
         let selector = Selector::new(aim);
         let Some(any_client) = selector.targets(values, &request).into_iter().next() else {
