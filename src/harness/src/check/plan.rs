@@ -467,13 +467,9 @@ impl Planner<'_> {
     fn start(&mut self, name: NodeName, step: &Step) {
         self.down.remove(&name);
         self.follow_damage(Operation::Start, Some(&name), step);
-        if self.described.is_some() {
-            self.mention(&NodeRef::Named(name), step);
-        } else if (self.has_started()
-            || self.clusters.current.is_some()
-            || self.borrowed.is_attached())
-            && self.is_name_of_other(&name)
-        {
+        let has_cluster =
+            self.has_started() || self.clusters.current.is_some() || self.borrowed.is_attached();
+        if self.described.is_some() || (has_cluster && self.is_name_of_other(&name)) {
             self.mention(&NodeRef::Named(name), step);
         } else if !self.knows(&name) && !self.nodes_of(&self.clusters.current).contains(&name) {
             self.begin(step);

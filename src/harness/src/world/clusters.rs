@@ -68,16 +68,14 @@ impl TrellisWorld {
         let isolated = self.attempt.steps.isolated.as_ref();
         let key = |node: &NodeRef| {
             let name = node.name().or(isolated.filter(|_| node.is_isolated()))?;
-            match self.cluster_with(name) {
-                Ok(cluster) => Some(cluster.name().cloned()),
-                Err(_) => {
-                    let needed = self.app().ok()?.inner.all_needed();
-                    let owner = needed
-                        .into_iter()
-                        .find(|it| it.nodes.names.contains(name))?;
-                    Some(Some(owner.nodes.cluster))
-                }
+            if let Ok(cluster) = self.cluster_with(name) {
+                return Some(cluster.name().cloned());
             }
+            let needed = self.app().ok()?.inner.all_needed();
+            let owner = needed
+                .into_iter()
+                .find(|it| it.nodes.names.contains(name))?;
+            Some(Some(owner.nodes.cluster))
         };
         let keys: BTreeSet<_> = nodes.iter().map(key).collect();
         let only = keys.first().filter(|_| keys.len() == 1).cloned().flatten();
