@@ -178,12 +178,8 @@ impl Requests {
         }
     }
 
-    async fn send(&self, context: &Context, mode: Mode) -> StepResult {
-        let rate = self.checked_rate().map_err(StepError::mistake)?;
-        let aim = self.aim().map_err(StepError::mistake)?;
-        let values = aim.among(context.values());
-        let request = self.parsed_request(values.file());
-        let request = Arc::new(request.map_err(StepError::mistake)?);
+    /// Records what it will mean if `request` gets no answer.
+    fn prepare_for_silence(&self, context: &Context, request: &Request) {
         if !request.has_time_limit() {
             context.latencies().note_default_limit();
         }
@@ -191,6 +187,15 @@ impl Requests {
             // No standard requires a reply, and the step may give up before the first request does.
             *self.blame.lock() = Blame::Of(VerdictKind::Inconclusive);
         }
+    }
+
+    async fn send(&self, context: &Context, mode: Mode) -> StepResult {
+        let rate = self.checked_rate().map_err(StepError::mistake)?;
+        let aim = self.aim().map_err(StepError::mistake)?;
+        let values = aim.among(context.values());
+        let request = self.parsed_request(values.file());
+        let request = Arc::new(request.map_err(StepError::mistake)?);
+        self.prepare_for_silence(context, &request);
         let selector = Selector::new(aim);
         let Some(any_client) = selector.targets(values, &request).into_iter().next() else {
             return Err(StepError::mistake(
