@@ -334,12 +334,12 @@ fn a_cut_between_clusters_leaves_the_rest_connected() {
     "#;
     let trellis = needing("devchain", "");
     trellis.write("apps/mine.toml", &format!("{calls}{TWO_CHAINS}"));
-    let steps = r#"Given a cluster of 1 node
+    let steps = "Given a cluster of 1 node
         When in LEFT, I cut the link from NODE_1 to LEFT_1
         And I isolate RIGHT_2
         Then in LEFT, all nodes have at least 5 blocks and converged to within 1 blocks in 60 seconds
         When I heal the network
-        Then in RIGHT, all nodes converged to within 1 blocks in 60 seconds"#;
+        Then in RIGHT, all nodes converged to within 1 blocks in 60 seconds";
     assert_steps(&trellis, steps, 0, &[]);
     let idle = "When I cut the link from LEFT_1 to RIGHT_1\nAnd in LEFT, I heal the network";
     assert_steps(

@@ -81,7 +81,7 @@ fn a_dependency_has_its_own_keys_members_and_partitions() {
     if !can_run_gateway() {
         return;
     }
-    let steps = r#"When I keep sending GET /orders 5 times a second
+    let steps = "When I keep sending GET /orders 5 times a second
         And in DB, I keep writing
         And in DB, I partition the network into:
           | the leader      |
@@ -95,7 +95,7 @@ fn a_dependency_has_its_own_keys_members_and_partitions() {
         And I inject random kills and partitions for 6 seconds, including DB
         And in DB, I stop writing
         Then in DB, no acknowledged write is lost
-        And in DB, 3 nodes have a vote within 10 seconds"#;
+        And in DB, 3 nodes have a vote within 10 seconds";
     assert_steps(&gateway(), &format!("{GATEWAY}\n{steps}"), 0, &[]);
     let wiped = "When in DB, I write 3 keys\nAnd in DB, I kill all nodes
         And I wipe the data of DB_1\nAnd I wipe the data of DB_2\nAnd I wipe the data of DB_3
