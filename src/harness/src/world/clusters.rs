@@ -58,7 +58,8 @@ impl TrellisWorld {
 
     /// The cluster that has the node `name`; the current one for an unknown name.
     pub(super) fn cluster_with(&self, name: &NodeName) -> StepResult<&Cluster> {
-        let (current, own) = (self.cluster()?, self.running()?.owned.cluster());
+        let current = self.cluster()?;
+        let own = self.running()?.owned.cluster();
         let mut clusters = current.all_clusters().chain(own.all_clusters());
         Ok(clusters.find(|it| it.node(name).is_ok()).unwrap_or(current))
     }

@@ -87,10 +87,8 @@ fn each_shape_of_a_streaming_method_is_a_stream() {
 
 #[test]
 fn a_stream_has_the_status_with_which_its_node_ends_it() {
-    let (open, close) = (
-        "SEND grpc test.Echo/Drop: {}",
-        "I close grpc test.Echo/Drop to WEB",
-    );
+    let open = "SEND grpc test.Echo/Drop: {}";
+    let close = "I close grpc test.Echo/Drop to WEB";
     let steps = [
         "I send grpc test.Echo/List to WEB, expecting OK",
         "the answer has `all(.paid | not) and length == 1`",

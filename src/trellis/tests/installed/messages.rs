@@ -257,7 +257,8 @@ fn outside_steps_a_message_gets_one_reply() {
     ];
     check_with(file, &steps, 0, &["1 passed"]);
     let load = |path| format!("I keep sending ws {path} 5 times a second:\n\"\"\"\n1\n\"\"\"");
-    let (greets, silent) = (load("/greets"), load("/silent"));
+    let greets = load("/greets");
+    let silent = load("/silent");
     for (steps, parts) in [
         (
             &[&*greets, "the cluster runs for 1 hour"][..],
