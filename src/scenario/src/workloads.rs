@@ -10,6 +10,7 @@ mod reads;
 pub(crate) mod requests;
 mod schedule;
 mod sender;
+mod sending;
 mod tally;
 pub(crate) mod thread;
 mod transfers;

@@ -24,7 +24,8 @@ use super::{
     aim::{Aim, Selector},
     delivery::{Delivery, Recovery},
     naming::Naming,
-    sender::{Blame, Job, Mode, Remarks, Sender, Targets, probe},
+    sender::{Job, Mode, Remarks, Sender, Targets},
+    sending::{Blame, probe},
     tally::{LoadOutcome, Tally},
     thread,
 };

@@ -8,22 +8,19 @@ use tokio::{
     task::{JoinSet, yield_now},
     time::{Instant, sleep_until},
 };
-use tokio_util::{
-    sync::CancellationToken,
-    task::{TaskTracker, task_tracker::TaskTrackerToken},
-};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_apps::RepeatedRequest;
 use trellis_domain::{NodeName, VerdictKind};
-use trellis_requests::RequestError;
 
 use super::{
     delivery::Delivery,
-    naming::{Naming, read},
+    naming::Naming,
     schedule::Schedule,
+    sending::{Answered, Blame, Failed, send},
 };
 use crate::{
     Latencies, StepError, StepResult,
-    latency::{Entry, NodeIndex, Pace, REMEDY, missed_rate},
+    latency::{NodeIndex, Pace, REMEDY, missed_rate},
     share::Share,
 };
 
@@ -69,24 +66,6 @@ pub(super) struct Job {
     pub(super) naming: Option<Arc<Naming>>,
 }
 
-/// What a failed request shows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Blame {
-    /// The kind of the failure, as long as no request has succeeded.
-    Of(VerdictKind),
-    /// Nothing: its response only looks like an error.
-    Unknown,
-}
-
-impl Blame {
-    pub(super) fn kind(self) -> VerdictKind {
-        match self {
-            Self::Of(kind) => kind,
-            Self::Unknown => VerdictKind::Inconclusive,
-        }
-    }
-}
-
 /// What the user should know about load that has passed.
 pub(super) struct Remarks {
     pub(super) skipped: Option<String>,
@@ -117,22 +96,6 @@ pub(super) struct Sender {
     last_own_error: Option<String>,
     last_unknown: Option<String>,
     last_error: Option<String>,
-}
-
-/// A request with a success, when it was due, and its response.
-type Answered = (Arc<RepeatedRequest>, Instant, String);
-
-enum Failed {
-    Node {
-        blame: Blame,
-        node: NodeName,
-        due: Instant,
-        error: String,
-    },
-    /// The harness has stalled until the time for the answer ran out, or has lacked a resource.
-    Harness { error: String },
-    /// The workload cannot be judged.
-    Workload(StepError),
 }
 
 impl Sender {
@@ -404,108 +367,4 @@ impl Sender {
         }
         lines
     }
-}
-
-/// Sends one request that no measurement counts.
-pub(super) async fn probe(
-    request: Arc<RepeatedRequest>,
-    within: Duration,
-    delivery: &Delivery,
-    naming: Option<&Naming>,
-) -> StepResult {
-    let node = request.client().node();
-    let begun = Instant::now();
-    delivery.requests.send();
-    let answer = async { read(request.send(within).await?, within, naming).await };
-    match answer.await {
-        Ok((_, Some(problem))) => Err(StepError::violation(format!("{node} {problem}"))),
-        Ok((answer, _)) if answer.is_success => {
-            delivery.requests.succeed(request.item(answer));
-            Ok(())
-        }
-        Ok((answer, _)) => {
-            let text = request.failure(&answer);
-            if request.is_ambiguous(&answer) {
-                delivery.note_unknown(node.name(), begun, text.clone());
-            }
-            Err(StepError::violation(text))
-        }
-        Err(error) => Err(StepError::from(error).within(node)),
-    }
-}
-
-async fn send(
-    request: Arc<RepeatedRequest>,
-    mut entry: Entry,
-    unread: TaskTracker,
-    _waiting: TaskTrackerToken,
-    naming: Option<Arc<Naming>>,
-) -> Result<Answered, Failed> {
-    let (due, within) = (entry.due(), entry.answer_within());
-    entry.note_departure();
-    let answer = match request.send(within).await {
-        Ok(answer) => {
-            entry.note_answer();
-            let _reading = unread.token();
-            read(answer, within, naming.as_deref()).await
-        }
-        Err(error) => Err(error),
-    };
-    let node = request.client().node();
-    let blame = match &answer {
-        // As long as no request has succeeded, the step may look for its value in the wrong place.
-        Ok((_, Some(_))) | Err(RequestError::Filter { .. }) => Blame::Of(VerdictKind::Inconclusive),
-        Err(RequestError::TimedOut(_)) if request.is_message() => {
-            Blame::Of(VerdictKind::Inconclusive)
-        }
-        Ok((answer, _)) if request.is_ambiguous(answer) => {
-            entry.note_unknown();
-            Blame::Unknown
-        }
-        Err(error) if error.verdict_kind() == VerdictKind::Mistake => {
-            Blame::Of(VerdictKind::Mistake)
-        }
-        _ => Blame::Of(VerdictKind::Violation),
-    };
-    let error = match answer {
-        Ok((_, Some(problem))) => format!("{node} {problem}"),
-        Ok((answer, _)) if answer.is_success => {
-            entry.complete(Ok(()));
-            let response = request.item(answer);
-            return Ok((request, due, response));
-        }
-        Ok((answer, _)) => request.failure(&answer),
-        Err(RequestError::TimedOut(within)) if entry.is_excused(within) => {
-            return Err(skip(entry, "it stalled until a request timed out"));
-        }
-        Err(error) if ends_load(&error, &request) => {
-            entry.skip(error.to_string());
-            return Err(Failed::Workload(error.into()));
-        }
-        Err(error) if error.is_local() => return Err(skip(entry, &readable::in_one_line(&error))),
-        Err(error) => format!("{node}: {}", readable::in_one_line(&error)),
-    };
-    let node = node.name().clone();
-    entry.complete(Err(error.clone()));
-    Err(Failed::Node {
-        blame,
-        node,
-        due,
-        error,
-    })
-}
-
-/// Whether `error` shows that no verdict about `request` is possible.
-fn ends_load(error: &RequestError, request: &RepeatedRequest) -> bool {
-    match error {
-        RequestError::Template { .. } => request.is_varying(),
-        RequestError::Unasked | RequestError::NoStep | RequestError::Schema(_) => true,
-        _ => false,
-    }
-}
-
-fn skip(entry: Entry, cause: &str) -> Failed {
-    let error = format!("Trellis itself failed: {cause}");
-    entry.skip(error.clone());
-    Failed::Harness { error }
 }
