@@ -21,22 +21,14 @@ mod snapshots;
 mod sources;
 mod subjects;
 
-use std::{
-    borrow::Cow,
-    collections::{BTreeSet, HashMap},
-    rc::Rc,
-};
+use std::{borrow::Cow, rc::Rc};
 
 use cucumber::gherkin::Step;
-use trellis_bootstrap::DescribedCluster;
-use trellis_domain::{AppName, KindName, ManagedNode, NodeName, Operation, start_waves};
+use trellis_domain::{AppName, ManagedNode, NodeName, Operation, start_waves};
 use trellis_sessions::{FindError, Program};
 
 pub(crate) use self::lookup::Lookup;
-use self::{
-    chains::PlannedChain, names::Names, overrides::Overrides, snapshots::PlannedSnapshots,
-    sources::Borrowed,
-};
+use self::{names::Names, sources::Borrowed};
 use super::{
     AppFacts, SuiteFacts,
     load::LoadedFeature,
@@ -59,37 +51,23 @@ struct Planner<'a> {
     target: ScenarioRef<'a>,
     facts: &'a SuiteFacts,
     problems: &'a mut Problems,
-    app: Option<AppName>,
-    managed: BTreeSet<NodeName>,
     borrowed: Borrowed,
     /// The cluster of `--against`, once a step has borrowed it.
     kept: Option<against::Against>,
-    /// The cluster, if a file describes it.
-    described: Option<DescribedCluster>,
-    /// Nodes that steps stopped or killed last.
-    down: BTreeSet<NodeName>,
-    /// Nodes that were configured before they were declared, with the step.
-    configured: Vec<(NodeName, Step)>,
+    /// The cluster in which the current step runs.
+    cluster: clusters::PlannedCluster,
     clusters: clusters::Clusters,
     aim: aim::Aim,
     /// The cluster of the node that a step has isolated last.
     isolated_in: Option<ClusterKey>,
-    has_victim: bool,
     /// Whether a step has run a program or the user's code, which may have written files.
     may_have_files: bool,
     open_faults: Vec<checkpoints::OpenFault>,
     windows: Windows<StepKey>,
     /// The damage after which no step has started its node yet. A role has no name.
     unread_damage: Vec<(Option<NodeName>, Step)>,
-    /// Whether a step has named a kind.
-    uses_kinds: bool,
-    /// The kinds of the managed nodes, as far as they are certain.
-    kinds: HashMap<NodeName, Option<KindName>>,
     /// The names that its steps have defined.
     names: Names,
-    overrides: Overrides,
-    chain: PlannedChain,
-    snapshots: PlannedSnapshots,
     /// The number of the current step, from 1.
     step_number: u64,
     answers: answers::Answers,
@@ -123,27 +101,17 @@ pub(crate) fn plan(
         target,
         facts,
         problems,
-        app: None,
-        managed: BTreeSet::new(),
         borrowed: Borrowed::default(),
         kept: None,
-        described: None,
-        down: BTreeSet::new(),
-        configured: Vec::new(),
+        cluster: clusters::PlannedCluster::default(),
         clusters: clusters::Clusters::default(),
         aim: aim::Aim::default(),
         isolated_in: None,
-        has_victim: false,
         may_have_files: false,
         open_faults: Vec::new(),
         windows: Windows::default(),
         unread_damage: Vec::new(),
-        uses_kinds: false,
-        kinds: HashMap::new(),
         names: Names::default(),
-        overrides: Overrides::default(),
-        chain: PlannedChain::default(),
-        snapshots: PlannedSnapshots::default(),
         step_number: 0,
         answers: answers::Answers::default(),
         lacks: Vec::new(),
@@ -151,6 +119,8 @@ pub(crate) fn plan(
         origin: None,
         plan: ScenarioPlan::default(),
     };
+    let own_steps = target.scenario.steps.len();
+    planner.plan.background_steps = (target.steps().count() - own_steps) as u64;
     let mut defined = Vec::new();
     for (_, step) in target.steps() {
         planner.step_number += 1;
@@ -163,7 +133,10 @@ pub(crate) fn plan(
         }
         match planner.step(step, lookup) {
             Some(found) => defined.push((found, Cow::Borrowed(step))),
-            None => planner.snapshots.follow(SnapshotEffect::Unknown, step),
+            None => planner
+                .cluster
+                .snapshots
+                .follow(SnapshotEffect::Unknown, step),
         }
     }
     let defined: Vec<_> = defined.iter().map(|(it, step)| (it, &**step)).collect();
@@ -260,10 +233,10 @@ impl Planner<'_> {
             self.plan.uses_keys = true;
             // It may cut the power without having declared that.
             self.plan.loses_writes = true;
-            self.kinds.clear();
+            self.cluster.kinds.clear();
             self.answers.forget_wait();
             self.unread_damage.clear();
-            self.snapshots.follow(SnapshotEffect::Unknown, step);
+            self.cluster.snapshots.follow(SnapshotEffect::Unknown, step);
         }
         match meaning {
             Ok(meaning) => {
@@ -271,7 +244,7 @@ impl Planner<'_> {
                     self.check_upload(path, step);
                 }
                 for effect in meaning.effects {
-                    self.snapshots.follow_cluster(&effect);
+                    self.cluster.snapshots.follow_cluster(&effect);
                     self.effect(effect, step);
                 }
             }
@@ -294,7 +267,7 @@ impl Planner<'_> {
             self.check_chain_options(refusals);
             self.check_snapshots(&mut lookup.snapshots);
             self.check_configured();
-            let nodes = &self.plan.nodes | &self.managed;
+            let nodes = &self.plan.nodes | &self.cluster.managed;
             if let Some(planned) = self.planned_dependency() {
                 planned.nodes = nodes;
             }
@@ -304,7 +277,7 @@ impl Planner<'_> {
 
     /// Refuses the nodes that were configured, and that no step has started.
     fn check_configured(&mut self) {
-        for (name, step) in std::mem::take(&mut self.configured) {
+        for (name, step) in std::mem::take(&mut self.cluster.configured) {
             self.mention(&NodeRef::Named(name), &step);
         }
     }
@@ -384,7 +357,7 @@ impl Planner<'_> {
                 if self.knows(&name) {
                     self.problem(step, already_in_cluster(&name), None);
                 } else {
-                    self.configured.push((name, step.clone()));
+                    self.cluster.configured.push((name, step.clone()));
                 }
             }
             Effect::Lacks(program) => self.lacks.push(program),
@@ -405,9 +378,13 @@ impl Planner<'_> {
                 self.use_kind(&kind, step);
                 self.operate_on_all(operation, Some(&kind), step);
             }
-            Effect::Overrides(node, path, value) => self.overrides.add(node, [path, value], step),
+            Effect::Overrides(node, path, value) => {
+                self.cluster.overrides.add(node, [path, value], step)
+            }
             Effect::OverridesDeployment(path, value) => {
-                self.overrides.add_to_deployment([path, value], step);
+                self.cluster
+                    .overrides
+                    .add_to_deployment([path, value], step);
             }
             Effect::OpensWallet(name, account, home) => self.open_wallet(name, account, home, step),
             Effect::UsesWallet(name) => self.use_wallet(&name, step),
@@ -419,7 +396,7 @@ impl Planner<'_> {
             Effect::Ends(_) | Effect::ReadsAbsence(_) | Effect::Claims(_) | Effect::Isolates => {}
             Effect::AllowsAlarms => self.plan.last_allowance = self.step_number,
             Effect::ChoosesVictim => {
-                self.has_victim = true;
+                self.cluster.has_victim = true;
                 self.plan.uses_keys = true;
             }
             Effect::NeedsStub => self.check_app(|app| lacks_stub(&app.file()), step),
@@ -438,7 +415,7 @@ impl Planner<'_> {
             Effect::NamesTransactions => self.names.has_transactions = true,
             Effect::CountsTransactions => self.require_transactions(step),
             Effect::Kind(effect) => self.plan_kinds(effect, step),
-            Effect::Snapshot(effect) => self.snapshots.follow(effect, step),
+            Effect::Snapshot(effect) => self.cluster.snapshots.follow(effect, step),
             Effect::Chain(effect) => self.plan_chain(effect, step),
         }
     }
@@ -461,15 +438,15 @@ impl Planner<'_> {
                 Some("move this step to the beginning".to_owned()),
             );
         }
-        self.app = Some(app);
+        self.cluster.app = Some(app);
     }
 
     fn start(&mut self, name: NodeName, step: &Step) {
-        self.down.remove(&name);
+        self.cluster.down.remove(&name);
         self.follow_damage(Operation::Start, Some(&name), step);
         let has_cluster =
             self.has_started() || self.clusters.current.is_some() || self.borrowed.is_attached();
-        if self.described.is_some() || (has_cluster && self.is_name_of_other(&name)) {
+        if self.cluster.described.is_some() || (has_cluster && self.is_name_of_other(&name)) {
             self.mention(&NodeRef::Named(name), step);
         } else if !self.knows(&name) && !self.nodes_of(&self.clusters.current).contains(&name) {
             self.begin(step);
@@ -515,9 +492,9 @@ impl Planner<'_> {
             let message = "the scenario has no steps, so it would pass without doing anything";
             self.problems.add(at(message.to_owned()));
         }
-        self.plan.nodes_max = self.plan.nodes_max.max(self.managed.len());
-        self.plan.nodes.extend(self.managed.iter().cloned());
-        self.plan.app.clone_from(&self.app);
+        self.plan.nodes_max = self.plan.nodes_max.max(self.cluster.managed.len());
+        self.plan.nodes.extend(self.cluster.managed.iter().cloned());
+        self.plan.app.clone_from(&self.cluster.app);
         if self.lacks_app() {
             let first = self
                 .facts
@@ -567,8 +544,8 @@ impl Planner<'_> {
         let files = self.facts.cluster_files.as_ref();
         let needs_file =
             |app: &AppFacts| files.is_some_and(|files| *files.application().name() == app.name);
-        let starts_nodes = !self.managed.is_empty() && self.described.is_none();
-        self.app.is_none()
+        let starts_nodes = !self.cluster.managed.is_empty() && self.cluster.described.is_none();
+        self.cluster.app.is_none()
             && self
                 .app_facts()
                 .is_none_or(|app| starts_nodes && needs_file(app))
@@ -577,7 +554,7 @@ impl Planner<'_> {
     /// The name of its application, if it starts nodes from a file that only describes running ones.
     fn app_without_program(&self) -> Option<String> {
         let file = self.step_app()?.inner.file.as_ref()?.file();
-        let starts_nodes = !self.managed.is_empty() && self.described.is_none();
+        let starts_nodes = !self.cluster.managed.is_empty() && self.cluster.described.is_none();
         let has_only_chain =
             file.chain().is_some() && file.program.is_none() && file.image.is_none();
         (starts_nodes && has_only_chain).then(|| file.name.to_string())
@@ -585,7 +562,7 @@ impl Planner<'_> {
 
     /// The programs that it needs and that this machine lacks.
     fn missing(&self) -> Vec<Program> {
-        let starts_nodes = !self.managed.is_empty() || self.borrowed.foreign > 0;
+        let starts_nodes = !self.cluster.managed.is_empty() || self.borrowed.foreign > 0;
         let app = self.app_facts().filter(|_| starts_nodes);
         let missing = app.map(|app| &app.missing);
         missing

@@ -28,6 +28,9 @@ use crate::phrase::{Absence, PlannedStep, Rise, ValueText};
 pub struct ScenarioPlan {
     /// The number of the last step that may allow alarms, as any step in Rust can.
     pub(crate) last_allowance: u64,
+    /// The number of its steps that come from a background.
+    #[doc(hidden)]
+    pub background_steps: u64,
     /// The application that it names.
     pub(crate) app: Option<AppName>,
     /// The cluster that it borrows in place of the nodes that it would start.

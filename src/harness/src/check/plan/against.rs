@@ -109,7 +109,7 @@ impl Planner<'_> {
             return Vec::from_iter(self.nodes_of(&self.clusters.current));
         }
         let kept = self.kept.iter().flat_map(|it| it.layout.nodes.keys());
-        self.managed.iter().chain(kept).cloned().collect()
+        self.cluster.managed.iter().chain(kept).cloned().collect()
     }
 
     fn borrow_instead(&mut self, against: &Against, nodes: Nodes, step: &Step) {
@@ -140,7 +140,7 @@ impl Planner<'_> {
             let cluster = name.clone();
             self.add_borrowed(node.clone(), Origin::Attached { cluster }, step);
         }
-        self.kinds.extend(nodes);
+        self.cluster.kinds.extend(nodes);
         self.boot_borrowed(step);
     }
 }

@@ -45,7 +45,7 @@ impl Planner<'_> {
     /// Follows what a step does with the chain.
     pub(super) fn plan_chain(&mut self, effect: ChainEffect, step: &Step) {
         let app = self.app_facts().and_then(|app| app.registered.clone());
-        let planned = &mut self.chain;
+        let planned = &mut self.cluster.chain;
         let mut options = planned.options.clone();
         match effect {
             ChainEffect::Sets(option) => option.set_in(&mut options),
@@ -65,7 +65,7 @@ impl Planner<'_> {
     }
 
     fn check_roughness(&mut self, step: &Step) {
-        if let Err(message) = roughness_of(step, self.chain.public_nodes)
+        if let Err(message) = roughness_of(step, self.cluster.chain.public_nodes)
             && !self.uncertain
         {
             self.problem(step, message, None);
@@ -74,13 +74,13 @@ impl Planner<'_> {
 
     /// Refuses the first step whose options the application refuses; the first of the scenario if it cannot start nodes at all.
     pub(super) fn check_chain_options(&mut self, known: &mut Refusals) {
-        let planned = std::mem::take(&mut self.chain);
+        let planned = std::mem::take(&mut self.cluster.chain);
         let app = self.app_facts().filter(|app| app.missing.is_empty());
         let Some(app) = app.and_then(|app| app.registered.clone()) else {
             return;
         };
         let Some(chain) = app.chain() else { return };
-        let nodes = &self.plan.nodes | &self.managed;
+        let nodes = &self.plan.nodes | &self.cluster.managed;
         let completed = |options: &ChainOptions| ChainOptions {
             nodes: nodes.clone(),
             joins_existing: options.joins_existing && planned.public_nodes.is_none(),

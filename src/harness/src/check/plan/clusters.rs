@@ -1,6 +1,6 @@
 //! The clusters of a plan: a step is checked against the nodes and the file of the cluster in which it runs.
 //!
-//! As in the World, the fields of the planner describe one cluster, and a step in another one exchanges them.
+//! As in the World, the planner describes one cluster, and a step in another one exchanges them.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -31,21 +31,33 @@ pub(super) struct Clusters {
     parked: BTreeMap<ClusterKey, Parked>,
 }
 
-/// What the planner has for one cluster, while it describes another.
+/// The simulated state of one cluster.
+#[derive(Default)]
+pub(super) struct PlannedCluster {
+    pub(super) app: Option<AppName>,
+    pub(super) managed: BTreeSet<NodeName>,
+    /// Set if a file describes it.
+    pub(super) described: Option<DescribedCluster>,
+    /// Nodes that steps stopped or killed last.
+    pub(super) down: BTreeSet<NodeName>,
+    /// Nodes that were configured before they were declared, with the step.
+    pub(super) configured: Vec<(NodeName, Step)>,
+    pub(super) has_victim: bool,
+    /// Whether a step has named a kind.
+    pub(super) uses_kinds: bool,
+    /// The kinds of the managed nodes, as far as they are certain.
+    pub(super) kinds: HashMap<NodeName, Option<KindName>>,
+    pub(super) overrides: Overrides,
+    pub(super) chain: PlannedChain,
+    pub(super) snapshots: PlannedSnapshots,
+}
+
+/// A cluster while the planner describes another one.
 #[derive(Default)]
 struct Parked {
-    app: Option<AppName>,
-    managed: BTreeSet<NodeName>,
-    described: Option<DescribedCluster>,
-    down: BTreeSet<NodeName>,
-    configured: Vec<(NodeName, Step)>,
-    has_victim: bool,
-    uses_kinds: bool,
-    kinds: HashMap<NodeName, Option<KindName>>,
+    cluster: PlannedCluster,
+    /// Without the recorded values, which belong to the scenario.
     names: Names,
-    overrides: Overrides,
-    chain: PlannedChain,
-    snapshots: PlannedSnapshots,
     earlier_nodes: BTreeSet<NodeName>,
 }
 
@@ -69,13 +81,14 @@ impl Planner<'_> {
     /// Whether the scenario has started its nodes, and with them the dependencies.
     pub(super) fn has_started(&self) -> bool {
         let own = self.clusters.parked.get(&None);
-        !own.map_or(&self.managed, |it| &it.managed).is_empty()
+        !own.map_or(&self.cluster.managed, |it| &it.cluster.managed)
+            .is_empty()
     }
 
     /// The nodes of a cluster so far. A dependency has them before it starts.
     pub(super) fn nodes_of(&self, key: &ClusterKey) -> BTreeSet<NodeName> {
-        let parked = self.clusters.parked.get(key).map(|it| &it.managed);
-        let managed = parked.or((*key == self.clusters.current).then_some(&self.managed));
+        let parked = self.clusters.parked.get(key).map(|it| &it.cluster.managed);
+        let managed = parked.or((*key == self.clusters.current).then_some(&self.cluster.managed));
         let needed = key.as_ref().and_then(|name| self.clusters.find(name));
         let declared = needed.into_iter().flat_map(|it| &it.nodes.names);
         managed
@@ -108,24 +121,14 @@ impl Planner<'_> {
         Some(self.plan.needed.entry(name).or_default())
     }
 
-    /// Makes the fields describe the cluster `key`.
+    /// Makes the planner describe the cluster `key`.
     pub(super) fn turn_to(&mut self, key: &ClusterKey) {
         if *key == self.clusters.current {
             return;
         }
         let mut other = self.clusters.parked.remove(key).unwrap_or_default();
-        swap(&mut self.app, &mut other.app);
-        swap(&mut self.managed, &mut other.managed);
-        swap(&mut self.described, &mut other.described);
-        swap(&mut self.down, &mut other.down);
-        swap(&mut self.configured, &mut other.configured);
-        swap(&mut self.has_victim, &mut other.has_victim);
-        swap(&mut self.uses_kinds, &mut other.uses_kinds);
-        swap(&mut self.kinds, &mut other.kinds);
+        swap(&mut self.cluster, &mut other.cluster);
         self.names.swap_chain(&mut other.names);
-        swap(&mut self.overrides, &mut other.overrides);
-        swap(&mut self.chain, &mut other.chain);
-        swap(&mut self.snapshots, &mut other.snapshots);
         swap(&mut self.plan.nodes, &mut other.earlier_nodes);
         let earlier = replace(&mut self.clusters.current, key.clone());
         self.clusters.parked.insert(earlier, other);
@@ -138,24 +141,26 @@ impl Planner<'_> {
             return;
         };
         let nodes = needed.nodes.clone();
-        self.app = Some(needed.facts.name.clone());
-        self.uses_kinds |= !nodes.kinds.is_empty();
-        if self.managed.is_empty() && self.has_started() {
+        self.cluster.app = Some(needed.facts.name.clone());
+        self.cluster.uses_kinds |= !nodes.kinds.is_empty();
+        if self.cluster.managed.is_empty() && self.has_started() {
             let kinds = nodes
                 .names
                 .iter()
                 .map(|it| (it.clone(), nodes.kinds.get(it).cloned()));
-            self.kinds = kinds.collect();
-            self.managed.extend(nodes.names.iter().cloned());
-            self.snapshots.follow_cluster(&Effect::Founds(nodes.names));
+            self.cluster.kinds = kinds.collect();
+            self.cluster.managed.extend(nodes.names.iter().cloned());
+            self.cluster
+                .snapshots
+                .follow_cluster(&Effect::Founds(nodes.names));
         }
     }
 
     /// Forgets the nodes of all dependencies, which end with the scenario's own cluster.
     pub(super) fn end_dependencies(&mut self) {
         for parked in self.clusters.parked.values_mut() {
-            parked.earlier_nodes.append(&mut parked.managed);
-            parked.down.clear();
+            parked.earlier_nodes.append(&mut parked.cluster.managed);
+            parked.cluster.down.clear();
             parked.names = Names::default();
         }
     }

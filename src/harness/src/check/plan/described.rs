@@ -30,7 +30,7 @@ impl Planner<'_> {
         }
         let all = &mut self.plan.described;
         all.insert(files.to_owned(), described.clone());
-        self.described = Some(described);
+        self.cluster.described = Some(described);
     }
 
     fn read_cluster(&mut self, files: &str) -> Result<DescribedCluster, ClusterFileError> {

@@ -28,7 +28,7 @@ impl Planner<'_> {
             Ok(expansion) => self.follow(expansion, lookup),
             Err(message) => {
                 self.uncertain = true;
-                self.snapshots.follow(SnapshotEffect::Unknown, step);
+                self.cluster.snapshots.follow(SnapshotEffect::Unknown, step);
                 self.problem(step, message, None);
                 Vec::new()
             }

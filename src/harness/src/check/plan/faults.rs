@@ -21,9 +21,9 @@ impl Planner<'_> {
         let Some(name) = node.name().filter(|name| !self.knows(name)) else {
             return false;
         };
-        let is_early = operation == Operation::LimitDisk && self.managed.is_empty();
+        let is_early = operation == Operation::LimitDisk && self.cluster.managed.is_empty();
         if is_early && self.dependency(name).is_none() {
-            self.configured.push((name.clone(), step.clone()));
+            self.cluster.configured.push((name.clone(), step.clone()));
         }
         is_early
     }

@@ -47,7 +47,7 @@ impl Planner<'_> {
         let Ok(NodeRef::Named(name)) = node.parse() else {
             return;
         };
-        let kind = self.kinds.get(&name).cloned().flatten();
+        let kind = self.cluster.kinds.get(&name).cloned().flatten();
         if let Some((file, kind)) = self.app_file().zip(kind)
             && file.is_beside_chain(Some(&kind))
         {
@@ -59,32 +59,36 @@ impl Planner<'_> {
 
     /// Follows the kinds of the nodes.
     pub(super) fn plan_kinds(&mut self, effect: KindEffect, step: &Step) {
-        let kind_of = |node: &NodeName| self.kinds.get(node).cloned().flatten();
-        let is_certain = self.managed.iter().all(|it| self.kinds.contains_key(it));
+        let kind_of = |node: &NodeName| self.cluster.kinds.get(node).cloned().flatten();
+        let is_certain = self
+            .cluster
+            .managed
+            .iter()
+            .all(|it| self.cluster.kinds.contains_key(it));
         let (nodes, to) = match effect {
             KindEffect::Founds(kinds) => {
                 self.plan.has_kinds = true;
                 let kinds = kinds.into_iter().map(|(node, kind)| (node, Some(kind)));
-                return self.kinds.extend(kinds);
+                return self.cluster.kinds.extend(kinds);
             }
             KindEffect::Starts(NodeRef::Named(node), to)
                 if kind_of(&node).is_none_or(|kind| kind == to) =>
             {
                 // A new node, or a plain start.
-                self.kinds.insert(node, Some(to));
+                self.cluster.kinds.insert(node, Some(to));
                 return;
             }
             KindEffect::Starts(NodeRef::Named(node), to)
             | KindEffect::Upgrades(NodeRef::Named(node), to) => (vec![node], to),
             KindEffect::UpgradesAll(from, to) if is_certain => {
-                let nodes = self.managed.iter().cloned();
+                let nodes = self.cluster.managed.iter().cloned();
                 let nodes = nodes.filter(|node| from.is_none() || kind_of(node) == from);
                 (nodes.collect(), to)
             }
-            _ => return self.kinds.clear(),
+            _ => return self.cluster.kinds.clear(),
         };
         let from = nodes.into_iter();
-        let from = from.filter_map(|node| self.kinds.insert(node, Some(to.clone())));
+        let from = from.filter_map(|node| self.cluster.kinds.insert(node, Some(to.clone())));
         let from: Vec<Option<KindName>> = from.collect();
         let file = self.app_file().filter(|file| file.kind(&to).is_ok());
         if let Some(Err(error)) = file.map(|file| file.check_upgrade(&from, &to))
@@ -106,11 +110,11 @@ impl Planner<'_> {
     }
 
     pub(super) fn use_kind(&mut self, kind: &KindName, step: &Step) {
-        self.uses_kinds = true;
+        self.cluster.uses_kinds = true;
         if let Some(Err(error)) = self.app_file().map(|file| file.kind(kind).map(drop)) {
             return self.problem(step, error, None);
         }
-        self.chain.add_kind(kind, step);
+        self.cluster.chain.add_kind(kind, step);
         let app = self.step_app();
         let missing = app.and_then(|app| app.missing_of_kinds.get(kind).cloned());
         for program in missing.into_iter().flatten() {

@@ -12,17 +12,17 @@ use crate::{check::AppFacts, phrase::NodeRef, world::ALREADY_RUNNING};
 impl Planner<'_> {
     /// Forgets a cluster whose nodes are all down, since another one is declared.
     pub(super) fn replace_cluster(&mut self, step: &Step) {
-        if self.managed.is_empty() {
+        if self.cluster.managed.is_empty() {
             return;
         }
-        if !self.managed.is_subset(&self.down) && !self.uncertain {
+        if !self.cluster.managed.is_subset(&self.cluster.down) && !self.uncertain {
             return self.problem(step, ALREADY_RUNNING.to_owned(), None);
         }
-        self.plan.nodes_max = self.plan.nodes_max.max(self.managed.len());
-        self.plan.nodes.append(&mut self.managed);
-        self.down.clear();
+        self.plan.nodes_max = self.plan.nodes_max.max(self.cluster.managed.len());
+        self.plan.nodes.append(&mut self.cluster.managed);
+        self.cluster.down.clear();
         self.names = Names::default();
-        self.described = None;
+        self.cluster.described = None;
         self.end_dependencies();
     }
 
@@ -34,8 +34,8 @@ impl Planner<'_> {
         if let Some(Err(error)) = self.app_file().map(|file| file.check_node_name(&name)) {
             self.problem(step, error, None);
         }
-        self.kinds.insert(name.clone(), None);
-        self.managed.insert(name);
+        self.cluster.kinds.insert(name.clone(), None);
+        self.cluster.managed.insert(name);
     }
 
     pub(super) fn mention(&mut self, node: &NodeRef, step: &Step) {
@@ -45,7 +45,7 @@ impl Planner<'_> {
         if node.is_isolated() {
             return self.check_isolated(step);
         }
-        if node.is_victim() && self.has_victim {
+        if node.is_victim() && self.cluster.has_victim {
             return;
         }
         if let Some(role) = node.role() {
@@ -76,8 +76,8 @@ impl Planner<'_> {
         if let Some(message) = self.incapable(operation, "the managed nodes") {
             self.problem(step, message, None);
         }
-        for node in self.managed.clone() {
-            let own = self.kinds.get(&node);
+        for node in self.cluster.managed.clone() {
+            let own = self.cluster.kinds.get(&node);
             if kind.is_none() || own.is_none_or(|it| it.as_ref() == kind) {
                 self.plan_operation(node, operation, step);
             }
@@ -92,7 +92,7 @@ impl Planner<'_> {
         let Some(name) = node.name() else {
             if Impact::of(operation).takes_down() {
                 // Any node may have the role, so only the run can tell whether all are down.
-                self.down.clone_from(&self.managed);
+                self.cluster.down.clone_from(&self.cluster.managed);
             }
             let refused = self.refused_for_all(operation, node);
             if let Some(message) = refused.or_else(|| self.incapable(operation, &node.to_string()))
@@ -138,7 +138,7 @@ impl Planner<'_> {
 
     /// The capabilities of managed nodes.
     fn capabilities(&self) -> Option<CapabilitySet> {
-        let described = self.described.as_ref();
+        let described = self.cluster.described.as_ref();
         let backend = described.map(|described| described.deployer.capabilities());
         let of_app = self.capabilities_of_app()?;
         Some(of_app.intersection(backend.unwrap_or(self.facts.backend)))
@@ -171,19 +171,20 @@ impl Planner<'_> {
             .borrowed
             .names()
             .filter(|_| self.clusters.current.is_none());
-        let known = self.managed.iter().chain(borrowed);
+        let known = self.cluster.managed.iter().chain(borrowed);
         known.cloned().collect()
     }
 
     pub(super) fn knows(&self, name: &NodeName) -> bool {
-        self.managed.contains(name) || self.clusters.current.is_none() && self.borrowed.has(name)
+        self.cluster.managed.contains(name)
+            || self.clusters.current.is_none() && self.borrowed.has(name)
     }
 
     fn plan_operation(&mut self, node: NodeName, operation: Operation, step: &Step) {
         if Impact::of(operation).takes_down() {
-            self.down.insert(node.clone());
+            self.cluster.down.insert(node.clone());
         } else if Impact::of(operation).starts() {
-            self.down.remove(&node);
+            self.cluster.down.remove(&node);
         }
         let path = self.target.key().feature;
         let step = format!("{}:{}: {}", path.display(), step.position.line, step.value);

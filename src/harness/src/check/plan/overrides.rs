@@ -56,7 +56,7 @@ impl Overrides {
 impl Planner<'_> {
     /// Checks all overrides of the scenario, whose application is known now.
     pub(super) fn check_overrides(&mut self, samples: &mut Samples) {
-        let overrides = std::mem::take(&mut self.overrides);
+        let overrides = std::mem::take(&mut self.cluster.overrides);
         // An application whose program is missing may not be able to generate anything.
         let app = self.app_facts().filter(|app| app.missing.is_empty());
         let Some(app) = app.and_then(|app| app.registered.clone()) else {
@@ -70,7 +70,7 @@ impl Planner<'_> {
             if node.is_some_and(|node| self.is_borrowed(&node)) {
                 continue;
             }
-            if self.described.is_some() {
+            if self.cluster.described.is_some() {
                 if let Some(wrong) = self.incapable(Operation::PatchConfig, "nodes of a file") {
                     self.problem(&step, wrong, None);
                 }
@@ -87,7 +87,7 @@ impl Planner<'_> {
                 }
             }
             // Kinds may have configurations of their own, which the start checks.
-            if self.uses_kinds {
+            if self.cluster.uses_kinds {
                 continue;
             }
             let name = app.name().clone();
@@ -107,7 +107,7 @@ impl Planner<'_> {
             return;
         };
         if deployment_error(chain, of_deployment.clone()).is_none() {
-            self.chain.deployment_overrides = of_deployment;
+            self.cluster.chain.deployment_overrides = of_deployment;
         } else {
             // Some overrides are valid only together, so each is tried by itself only to find the wrong step.
             for ([path, value], step) in overrides.of_deployment {

@@ -11,7 +11,7 @@ use super::Planner;
 impl Planner<'_> {
     /// Refuses a port that neither the application nor a dependency has.
     pub(super) fn check_port(&mut self, port: &EndpointName, step: &Step) {
-        if self.described.is_some() {
+        if self.cluster.described.is_some() {
             let message = "a fault in a Compose project cannot be limited to a port, because Trellis does not know the ports that its services use among themselves";
             let help = format!("remove `on port {port}` to disturb all ports");
             return self.problem(step, message.to_owned(), Some(help));

@@ -74,12 +74,17 @@ impl PlannedSnapshots {
 impl Planner<'_> {
     /// Refuses snapshots that are neither taken nor stored, or that the backend cannot keep.
     pub(super) fn check_snapshots(&mut self, store: &mut SnapshotStore) {
-        let changes = std::mem::take(&mut self.snapshots.0);
+        let changes = std::mem::take(&mut self.cluster.snapshots.0);
         let default = self.facts.apps.first().map(|app| &app.name);
         let mut simulation = Simulation {
             store,
-            app: self.app.as_ref().or(default).map_or("", |app| app.as_str()),
-            managed: &(&self.plan.nodes | &self.managed),
+            app: self
+                .cluster
+                .app
+                .as_ref()
+                .or(default)
+                .map_or("", |app| app.as_str()),
+            managed: &(&self.plan.nodes | &self.cluster.managed),
             nodes: BTreeSet::new(),
             taken: BTreeSet::new(),
             earlier: BTreeSet::new(),

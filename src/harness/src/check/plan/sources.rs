@@ -101,7 +101,7 @@ impl Planner<'_> {
         if self.borrowed.is_attached() {
             return self.problem(step, TWO_CLUSTERS.to_owned(), None);
         }
-        if !self.managed.is_empty() {
+        if !self.cluster.managed.is_empty() {
             return self.problem(step, MANAGED_AND_ATTACHED.to_owned(), None);
         }
         let mut providers = self.facts.attach.iter();
@@ -152,7 +152,7 @@ impl Planner<'_> {
 
     /// Boots a cluster of only borrowed nodes.
     pub(super) fn boot_borrowed(&mut self, step: &Step) {
-        if !self.managed.is_empty() {
+        if !self.cluster.managed.is_empty() {
             let message = "the cluster is already running; wait for its nodes with `all nodes are ready within 10 seconds`";
             self.problem(step, message.to_owned(), None);
         } else if self.borrowed.nodes.is_empty() && !self.borrowed.is_attached() {
@@ -177,7 +177,7 @@ impl Planner<'_> {
     /// Finds names that were adopted or opted in and that no node has.
     pub(super) fn check_opt_in_names(&mut self) {
         for (name, step) in std::mem::take(&mut self.borrowed.named) {
-            if self.managed.is_empty() || self.dependency(&name).is_none() {
+            if self.cluster.managed.is_empty() || self.dependency(&name).is_none() {
                 self.mention(&NodeRef::Named(name), &step);
             }
         }
@@ -186,7 +186,7 @@ impl Planner<'_> {
     /// Whether a node that the scenario names is borrowed.
     pub(super) fn is_borrowed(&self, name: &NodeName) -> bool {
         let listed = self.borrowed.has(name);
-        let found = self.borrowed.is_whole_cluster() && !self.managed.contains(name);
+        let found = self.borrowed.is_whole_cluster() && !self.cluster.managed.contains(name);
         (listed || found) && !self.borrowed.adopted.contains(name)
     }
 
@@ -260,7 +260,7 @@ impl Planner<'_> {
     /// An operation on all managed nodes would pass without effect if there are none.
     pub(super) fn require_managed(&mut self, operation: Operation, step: &Step) {
         if self.borrowed.is_whole_cluster()
-            && self.managed.is_empty()
+            && self.cluster.managed.is_empty()
             && !self.is_leased_for(operation)
         {
             let message = format!(

@@ -120,8 +120,12 @@ impl Planner<'_> {
             return Some(&needed.facts);
         }
         let mut apps = self.facts.apps.iter();
-        let described = self.described.as_ref().map(|described| &described.app);
-        match self.app.as_ref().or(described) {
+        let described = self
+            .cluster
+            .described
+            .as_ref()
+            .map(|described| &described.app);
+        match self.cluster.app.as_ref().or(described) {
             Some(wanted) => apps.find(|app| app.name == *wanted),
             None => apps
                 .next()
