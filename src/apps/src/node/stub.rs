@@ -24,6 +24,8 @@ use super::client::{
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 
 /// The header that marks a rule from a step. Only such a rule can be a fault of the scenario.
+///
+/// Its value is the same for the rules of consecutive steps, rises with each such group, and is 0 in a background.
 pub const STEP_HEADER: &str = "trellis-step";
 
 /// The response to the requests that are `like` a method and a path.
@@ -84,7 +86,7 @@ pub struct RequestsQuestion {
     pub to: u64,
 }
 
-/// A rule with an error or a delay that has met no request, while other requests got the default response.
+/// A rule with an error or a delay that has met no request, while other requests may have been meant for it.
 #[derive(Serialize, Deserialize)]
 pub struct UnmetRule {
     /// The rule.

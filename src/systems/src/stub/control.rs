@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use http_body_util::{BodyExt as _, Limited};
-use hyper::{Request, StatusCode, body::Incoming};
+use hyper::{Request, StatusCode, body::Incoming, header::HeaderValue};
 use serde::Serialize;
 use trellis_apps::{
     CountQuestion, Items, RequestsQuestion, STEP_HEADER, StubClient, StubCount, StubRule,
@@ -51,7 +51,8 @@ async fn try_respond(stub: &Stub, request: Request<Incoming>) -> Result<Response
         }
         ("PUT", "/_stub/responses") => {
             let written: StubRule = serde_json::from_slice(&body)?;
-            let rule = Rule::new(written, head.headers.contains_key(STEP_HEADER))?;
+            let group = head.headers.get(STEP_HEADER).map(HeaderValue::as_bytes);
+            let rule = Rule::new(written, group.map(serde_json::from_slice).transpose()?)?;
             stub.change(|it| it.add_rule(rule));
         }
         ("DELETE", "/_stub") => stub.change(Record::clear),

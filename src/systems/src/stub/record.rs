@@ -27,7 +27,7 @@ pub(super) struct RequestId(usize);
 /// A change of the record. A request is known by its position.
 #[derive(Serialize, Deserialize)]
 enum Entry {
-    Rule(StubRule, bool),
+    Rule(StubRule, Option<u64>),
     /// With the method and the target. Its bytes are the headers.
     Head(String, String),
     /// Its bytes are a part of the body.
@@ -100,7 +100,7 @@ impl Record {
     }
 
     pub(super) fn add_rule(&mut self, rule: Rule) -> io::Result<()> {
-        let entry = Entry::Rule(rule.written.clone(), rule.is_of_step);
+        let entry = Entry::Rule(rule.written.clone(), rule.group);
         self.log.append(&entry, &[])?;
         self.state.rules.push(rule);
         self.log.flush()
@@ -131,7 +131,7 @@ impl Record {
         self.take_back()?;
         let rules = std::mem::take(&mut self.state.rules);
         self.clear()?;
-        (rules.iter()).try_for_each(|it| self.commit(Entry::Rule(it.written.clone(), false)))
+        (rules.iter()).try_for_each(|it| self.commit(Entry::Rule(it.written.clone(), None)))
     }
 
     /// Counts a request whose head has arrived.
@@ -262,8 +262,8 @@ impl Record {
 impl State {
     fn apply(&mut self, entry: Entry, span: Span) {
         match entry {
-            Entry::Rule(written, is_of_step) => {
-                let rule = Rule::new(written, is_of_step);
+            Entry::Rule(written, group) => {
+                let rule = Rule::new(written, group);
                 self.rules.push(rule.expect("only a valid rule is entered"));
             }
             Entry::Head(method, target) => self.requests.push(Received {

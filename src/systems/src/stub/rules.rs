@@ -24,8 +24,8 @@ const MISSED_MAX: usize = 3;
 
 pub(super) struct Rule {
     pub(super) written: StubRule,
-    /// Whether a step has set it. An error from `setup` belongs to the service that the stub stands for.
-    pub(super) is_of_step: bool,
+    /// That of [`trellis_apps::STEP_HEADER`], if a step has set it. An error from `setup` belongs to the service that the stub stands for.
+    pub(super) group: Option<u64>,
     pub(super) condition: Option<Condition>,
     pattern: Pattern,
     status: StatusCode,
@@ -49,7 +49,7 @@ struct Told {
 impl Rule {
     /// # Errors
     /// An invalid pattern, condition, status or header.
-    pub(super) fn new(written: StubRule, is_of_step: bool) -> Result<Self, DynError> {
+    pub(super) fn new(written: StubRule, group: Option<u64>) -> Result<Self, DynError> {
         let status = StatusCode::from_u16(written.status)?;
         let mut headers = HeaderMap::new();
         for (name, value) in &written.headers {
@@ -73,7 +73,7 @@ impl Rule {
             body: Bytes::copy_from_slice(body.as_bytes()),
             uses: AtomicU64::new(0),
             written,
-            is_of_step,
+            group,
             status,
             headers,
         })
@@ -108,7 +108,7 @@ impl Rule {
 
     fn is_unmet_fault(&self) -> bool {
         let is_fault = self.written.status >= 400 || self.delay().is_some();
-        self.is_of_step && is_fault && self.uses() == 0
+        self.group.is_some() && is_fault && self.uses() == 0
     }
 
     fn replaces(&self, earlier: &Self) -> bool {
@@ -154,12 +154,15 @@ impl Rules {
 
     /// Notes that `request` has got the response of the rule at `position`, or else the default one.
     pub(super) fn note_response(&mut self, position: Option<usize>, request: impl Fn() -> String) {
-        if let Some(told) = position.and_then(|it| self.0.get(it)) {
+        let used = position.and_then(|it| self.0.get(it));
+        let used_group = used.map(|told| {
             told.rule.uses.fetch_add(1, Ordering::Relaxed);
-        }
+            told.rule.group.unwrap_or_default()
+        });
         for told in &mut self.0 {
-            // A lasting rule may be there for other scenarios, but `the next` expects a request.
-            let may_be_meant = position.is_none() || told.rule.written.times.is_some();
+            // A group may describe more of a service than the scenario needs, but a later fault is there to change it.
+            let is_later = used_group.is_none_or(|it| Some(it) < told.rule.group);
+            let may_be_meant = is_later || told.rule.written.times.is_some();
             let is_waiting = may_be_meant && !told.is_replaced && told.rule.is_unmet_fault();
             if is_waiting && told.missed.len() < MISSED_MAX && !told.missed.contains(&request()) {
                 told.missed.push(request());

@@ -87,6 +87,30 @@ fn a_fault_that_has_met_no_request_is_inconclusive() {
 }
 
 #[test]
+fn a_fault_that_leaves_an_earlier_response_in_force_is_inconclusive() {
+    let trellis = with_stub("");
+    let feature = |background: &str, steps: &str| {
+        let steps = format!("{steps}\nWhen I send POST /v1/charges to PAY");
+        let text = format!("Feature: f\nBackground:\n{ONE}\n{background}\nScenario: s\n{steps}");
+        trellis.write("features/a.feature", &text);
+        trellis.call(&["test"])
+    };
+    let success = "Given PAY responds to POST /v1/charges with 201";
+    let fault = "Given PAY responds to POST /charges with 503";
+    let failure = [
+        "has met no request",
+        "POST /v1/charges",
+        "kind: inconclusive",
+    ];
+    feature(success, fault).assert(1, &failure);
+    let used = format!("{success}\nAnd I send POST /v1/charges to PAY\n{fault}");
+    feature("", &used).assert(1, &failure);
+    feature(&format!("{success}\n{fault}"), "").assert(0, &["1 passed"]);
+    feature(fault, success).assert(0, &["1 passed"]);
+    feature("", &format!("{success}\n{fault}")).assert(0, &["1 passed"]);
+}
+
+#[test]
 fn an_unused_rule_is_harmless_unless_a_request_may_have_been_meant() {
     let trellis = with_file(&format!("{SLEEPER}needs.pay = 'needs/pay.toml'"));
     let file = r#"extends = 'stub'

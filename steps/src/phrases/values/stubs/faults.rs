@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::Write as _,
+    ops::RangeInclusive,
 };
 
 use trellis_apps::{NodeClient, STEP_HEADER, StubClient, UnmetRule};
@@ -22,6 +23,8 @@ struct ToldStubs {
     stubs: BTreeMap<NodeName, NodeValues>,
     /// The stubs and the patterns for which a step has shown that no request has come.
     unused: BTreeSet<(NodeName, String)>,
+    /// The numbers of the consecutive steps that have set the last rules, unless those are in a background.
+    group: Option<RangeInclusive<u64>>,
 }
 
 #[async_trait]
@@ -65,9 +68,15 @@ pub(in crate::phrases::values) fn as_rule_of_step(
     }
     let name = client.node().name();
     let values = world.values()?.of_node(name).clone();
+    let step = world.attempt.steps.begun;
+    let is_in_background = step <= world.attempt.plan.background_steps;
     let told = world.extension_mut::<ToldStubs>();
     told.stubs.insert(name.clone(), values);
-    let header = (STEP_HEADER.to_owned(), "true".to_owned());
+    let continued = told.group.take().filter(|it| step <= it.end() + 1);
+    let first = continued.map_or(step, |it| *it.start());
+    told.group = (!is_in_background).then_some(first..=step);
+    let group = told.group.as_ref().map_or(0, |it| *it.start());
+    let header = (STEP_HEADER.to_owned(), group.to_string());
     Ok(Some(request.clone().with_headers([header].into())))
 }
 
