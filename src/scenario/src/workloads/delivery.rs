@@ -123,6 +123,13 @@ impl Delivery {
         self.ledger.lock().fail(node, amount, since_us, now_us);
     }
 
+    /// Whether a fault would explain that a request to `node`, which was due at `since`, fails now.
+    pub(super) fn is_explained(&self, node: &NodeName, since: Instant) -> bool {
+        let span_us = self.timeline.time_us(since)..=self.timeline.now_us();
+        let view = self.timeline.view();
+        Excuses(&view).explain(Some(node), span_us).is_some()
+    }
+
     /// Notes that a failure of `node` rests on a guess, so that no lack of successes is blamed on it.
     pub(super) fn note_unknown(&self, node: &NodeName, since: Instant, text: String) {
         let since_us = self.timeline.time_us(since);

@@ -16,7 +16,7 @@ use super::{
     delivery::Delivery,
     naming::Naming,
     schedule::Schedule,
-    sending::{Answered, Blame, Failed, send},
+    sending::{Answered, Blame, Failed, Turn, send},
 };
 use crate::{
     Latencies, StepError, StepResult,
@@ -80,7 +80,9 @@ pub(super) struct Sender {
     schedule: Schedule,
     pace: Pace,
     /// The position of the last target that got a request.
-    turn: usize,
+    position: usize,
+    /// Those of the nodes that get commands.
+    turns: BTreeMap<NodeName, Turn>,
     in_flight: JoinSet<Result<Answered, Failed>>,
     /// Has a token for each answer that is being read.
     unread: TaskTracker,
@@ -105,7 +107,8 @@ impl Sender {
             schedule: Schedule::new(job.per_second),
             pace: job.latencies.pace(job.per_second),
             job,
-            turn: 0,
+            position: 0,
+            turns: BTreeMap::new(),
             in_flight: JoinSet::new(),
             unread: TaskTracker::new(),
             answered: 0,
@@ -175,13 +178,18 @@ impl Sender {
             if self.in_flight.len() >= IN_FLIGHT_MAX || self.unread.len() >= UNREAD_MAX {
                 break;
             }
-            self.turn = (self.turn + 1) % targets.len();
-            let (node, request) = &targets[self.turn];
+            self.position = (self.position + 1) % targets.len();
+            let (node, request) = &targets[self.position];
             let entry = self.job.latencies.enter(*node, self.schedule.take(1));
-            self.job.delivery.requests.send();
+            let turn = request.is_command().then(|| {
+                let name = request.client().node().name().clone();
+                Arc::clone(self.turns.entry(name).or_default())
+            });
             self.in_flight.spawn(send(
                 Arc::clone(request),
                 entry,
+                turn,
+                Arc::clone(&self.job.delivery),
                 self.unread.clone(),
                 self.job.delivery.token(),
                 self.job.naming.clone(),

@@ -2,9 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::time::Instant;
+use tokio::{sync::Mutex, time::Instant};
 use tokio_util::task::{TaskTracker, task_tracker::TaskTrackerToken};
 use trellis_apps::RepeatedRequest;
+use trellis_clock::timeout;
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_requests::RequestError;
 
@@ -13,6 +14,15 @@ use super::{
     naming::{Naming, read},
 };
 use crate::{StepError, StepResult, latency::Entry};
+
+/// How long a command waits for the previous one to its node.
+const TURN_WITHIN: Duration = Duration::from_secs(1);
+/// Why a command was skipped after that time.
+const BUSY: &str =
+    "the previous command to its node had not ended, so that node or this machine is slow";
+
+/// Held by the command that runs for a node. Commands that pile up would starve each other, and the nodes.
+pub(super) type Turn = Arc<Mutex<()>>;
 
 /// What a failed request shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +52,7 @@ pub(super) enum Failed {
         due: Instant,
         error: String,
     },
-    /// The harness has stalled until the time for the answer ran out, or has lacked a resource.
+    /// The harness has stalled until the time for the answer ran out, or has lacked a resource or a turn.
     Harness { error: String },
     /// The workload cannot be judged.
     Workload(StepError),
@@ -79,11 +89,25 @@ pub(super) async fn probe(
 pub(super) async fn send(
     request: Arc<RepeatedRequest>,
     mut entry: Entry,
+    turn: Option<Turn>,
+    delivery: Arc<Delivery>,
     unread: TaskTracker,
     _waiting: TaskTrackerToken,
     naming: Option<Arc<Naming>>,
 ) -> Result<Answered, Failed> {
     let (due, within) = (entry.due(), entry.answer_within());
+    let node = request.client().node();
+    let mut running = None;
+    if let Some(turn) = &turn {
+        running = timeout(TURN_WITHIN, turn.lock()).await.ok();
+        // A command that hangs because of a fault takes no time of this machine.
+        if running.is_none() && !delivery.is_explained(node.name(), due) {
+            entry.skip(BUSY.to_owned());
+            let error = BUSY.to_owned();
+            return Err(Failed::Harness { error });
+        }
+    }
+    delivery.requests.send();
     entry.note_departure();
     let answer = match request.send(within).await {
         Ok(answer) => {
@@ -93,7 +117,7 @@ pub(super) async fn send(
         }
         Err(error) => Err(error),
     };
-    let node = request.client().node();
+    drop(running);
     let blame = match &answer {
         // As long as no request has succeeded, the step may look for its value in the wrong place.
         Ok((_, Some(_))) | Err(RequestError::Filter { .. }) => Blame::Of(VerdictKind::Inconclusive),

@@ -115,6 +115,38 @@ fn load_varies_by_sequence_and_takes_a_body_and_a_status() {
 }
 
 #[test]
+fn commands_of_a_load_do_not_pile_up_on_a_node() {
+    // The second of two commands that overlap fails.
+    let request =
+        "requests.slow = \"run sh -c 'mkdir $0/busy && sleep 1 && rmdir $0/busy' {{ node.data }}\"";
+    let steps = "Given a cluster of 2 nodes
+        When I keep sending slow 10 times a second
+        And the cluster runs for 3 seconds";
+    let failure = ["the previous command to its node", "kind: environment"];
+    assert_steps(
+        &with_file(&format!("{request}\n{SLEEPER}")),
+        steps,
+        1,
+        &failure,
+    );
+}
+
+#[test]
+fn commands_that_hang_during_a_fault_are_not_skipped() {
+    let file = r#"
+        requests.ask = "run sh -c 'while test -e $0/held; do sleep 0.1; done' {{ node.data }}"
+        faults.hold = { inject = "run touch {{ node.data }}/held", heal = "run rm {{ node.data }}/held" }
+    "#;
+    let steps = r#"Given a cluster of 1 node
+        When I keep sending ask 2 times a second
+        And I inject hold on NODE_1
+        And the cluster runs for 4 seconds
+        And I heal hold on NODE_1
+        Then no request has failed"#;
+    assert_steps(&with_file(&format!("{file}\n{SLEEPER}")), steps, 0, &[]);
+}
+
+#[test]
 fn each_node_gets_even_and_odd_numbers() {
     let file = r#"
         requests.note = "run touch {{ node.data }}/{{ sequence % 2 }}"

@@ -9,7 +9,8 @@ use node_http::Connections;
 use readable::without_values;
 use trellis_clock::timeout;
 use trellis_requests::{
-    Answer, Protocol, Received, Request, ValueRef, Variables, cookie_values, json::Value, quotes,
+    Answer, Protocol, Received, Request, RequestKind, ValueRef, Variables, cookie_values,
+    json::Value, quotes,
 };
 
 use super::{
@@ -59,6 +60,12 @@ impl RepeatedRequest {
     /// Whether it uses `sequence`.
     pub fn is_varying(&self) -> bool {
         self.client.own(&self.request).is_ok_and(is_varying)
+    }
+
+    /// Whether each use of it starts a program.
+    pub fn is_command(&self) -> bool {
+        let own = self.client.own(&self.request);
+        own.is_ok_and(|it| matches!(it.kind, RequestKind::Command(_)))
     }
 
     /// Whether it is a message on a WebSocket, to which no standard requires a reply.
