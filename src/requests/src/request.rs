@@ -20,7 +20,11 @@ pub mod streams;
 pub(crate) mod stub_request;
 pub mod wording;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use trellis_domain::KindName;
 
@@ -86,6 +90,9 @@ pub struct Request {
     pub rpc: Option<rpc::Call>,
     #[doc(hidden)]
     pub stream: Option<streams::Streaming>,
+    /// The streams of its scenario. Only the request of a step has them.
+    #[doc(hidden)]
+    pub open: Weak<streams::OpenStreams>,
     /// Set if it has a name in a file with kinds.
     variants: Option<Box<Variants>>,
     text: String,
@@ -239,6 +246,7 @@ impl Request {
             cookies: None,
             rpc: None,
             stream: None,
+            open: Weak::new(),
             variants: None,
             text: data::fill_text(text),
         }

@@ -21,7 +21,6 @@ use crate::{
     request::{
         Request,
         error::RequestError,
-        events,
         guess::signs::Sign,
         rpc::{self, Reply},
         streams,
@@ -74,10 +73,8 @@ pub struct Received {
     problem: Option<String>,
     /// Whether it has bytes that are invalid in its encoding.
     pub is_undecoded: bool,
-    /// If it is a stream, the events of which the text consists.
+    /// If it is a stream, its messages. The text is their JSON list.
     pub events: Option<Arc<[Event]>>,
-    /// Whether the text is the JSON list of those.
-    pub is_list: bool,
     /// The status with which the node has ended that stream. An error there leaves its messages readable.
     pub last_status: Option<i32>,
     /// Whether it has all of its body.
@@ -109,7 +106,7 @@ impl Received {
             stream.push(body);
             // A server may choose the media type before it fails, and then send an ordinary error.
             if status.is_success() || !stream.events.is_empty() {
-                return Self::of_events(status, headers, stream.events.into());
+                return Self::of_messages(status, headers, stream.events.into());
             }
         }
         let media_type = media_type_in(&headers);
@@ -122,20 +119,12 @@ impl Received {
         received.with_head(status, headers)
     }
 
-    /// A stream with these `events`.
-    pub fn of_events(status: StatusCode, headers: HeaderMap, events: Arc<[Event]>) -> Self {
-        let mut received = Self::of_driver(true, events::text_of(&events));
-        received.is_undecoded = received.body().contains(char::REPLACEMENT_CHARACTER);
-        received.events = Some(events);
-        received.with_head(status, headers)
-    }
-
     /// A stream whose answer is the list of its `messages`.
     pub fn of_messages(status: StatusCode, headers: HeaderMap, messages: Arc<[Event]>) -> Self {
         let list = streams::list_of(&messages, EventStream::are_events(&headers));
         let mut received = Self::of_driver(true, list);
         received.is_undecoded = received.body().contains(char::REPLACEMENT_CHARACTER);
-        (received.events, received.is_list) = (Some(messages), true);
+        received.events = Some(messages);
         received.with_head(status, headers)
     }
 
@@ -189,7 +178,6 @@ impl Received {
             problem: None,
             is_undecoded: false,
             events: None,
-            is_list: false,
             last_status: None,
             extent: Extent::Whole,
             is_declared_json: false,

@@ -4,13 +4,13 @@ use std::fmt::Write as _;
 
 use node_http::Event;
 
-use crate::data::text::{has_text, shortened};
+use crate::data::text::has_text;
 
 /// The fields of an event, in the order of its text.
 const FIELDS: [&str; 4] = ["retry", "id", "event", "data"];
 
 /// The text of `events`, without the default type.
-pub(crate) fn text_of(events: &[Event]) -> String {
+fn text_of(events: &[Event]) -> String {
     written(events, None)
 }
 
@@ -48,17 +48,6 @@ pub fn last_beyond(events: &[Event], bytes: usize) -> &[Event] {
         length > bytes
     });
     &events[first.unwrap_or_default()..]
-}
-
-/// The last events, in about `chars_max` characters.
-pub fn shown(events: &[Event], chars_max: usize) -> String {
-    // Masking would not recognise the end of a secret, so no event loses its beginning.
-    let mut last = last_beyond(events, chars_max);
-    if last.len() > 1 && text_of(last).len() > chars_max {
-        last = &last[1..];
-    }
-    let mark = if last.len() < events.len() { ".. " } else { "" };
-    format!("{mark}{}", shortened(text_of(last).trim(), chars_max))
 }
 
 /// The text in which to look for `fields`. If they name a type, every event shows one.
@@ -173,14 +162,5 @@ mod tests {
         assert!(are(&events, "data:a\nid:1"));
         assert!(are(&events, "event: message\nid: 1\ndata: a"));
         assert!(!are(&events, "data: a"));
-    }
-
-    #[test]
-    fn a_message_shows_the_last_events_from_their_beginning() {
-        let events = parsed("data: 1\n\ndata: 2\n\ndata: 3\n\n");
-        assert_eq!(shown(&events, 27), "data: 1\n\ndata: 2\n\ndata: 3");
-        assert_eq!(shown(&events, 26), ".. data: 2\n\ndata: 3");
-        assert_eq!(shown(&events, 4), ".. data ..");
-        assert_eq!(shown(&[], 4), "");
     }
 }

@@ -1,15 +1,12 @@
 //! Streams: requests that stay open from step to step, and whose answer is the list of their messages so far.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Weak},
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use node_http::{Event, EventStream};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::{Protocol, Request, RequestKind, error::RequestError};
+use super::{Protocol, Request, RequestKind, answer::Received, error::RequestError};
 use crate::data::{
     json,
     text::{has_text, shortened},
@@ -22,6 +19,8 @@ pub const MESSAGE_BYTES_MAX: usize = 4 << 20;
 pub type Outgoing = (String, oneshot::Sender<Result<(), RequestError>>);
 /// The messages that steps write to a stream.
 pub type Input = mpsc::UnboundedReceiver<Outgoing>;
+/// The whole response of a stream, until a step has taken it.
+pub type Outcome = Arc<Mutex<Option<oneshot::Receiver<Result<Received, RequestError>>>>>;
 
 /// What a request has if it is a stream.
 #[derive(Debug, Clone, Default)]
@@ -30,8 +29,6 @@ pub struct Streaming {
     pub own_headers: Vec<String>,
     /// The template of what this use writes to it.
     pub message: Option<String>,
-    /// Those of its scenario. Only steps have one.
-    pub open: Weak<OpenStreams>,
 }
 
 /// The streams of a scenario.
@@ -60,6 +57,8 @@ pub struct Stream {
     pub end: watch::Receiver<Option<String>>,
     /// Takes each message to write, and confirms it.
     pub input: mpsc::UnboundedSender<Outgoing>,
+    /// Empty if its request is declared as a stream.
+    pub outcome: Outcome,
 }
 
 impl Request {
@@ -93,11 +92,7 @@ impl Request {
     #[doc(hidden)]
     #[must_use]
     pub fn among(self, open: &Arc<OpenStreams>) -> Self {
-        self.changed(|it| {
-            if let Some(stream) = &mut it.stream {
-                stream.open = Arc::downgrade(open);
-            }
-        })
+        self.changed(|it| it.open = Arc::downgrade(open))
     }
 
     /// The same request with the doc string of a step: a message for a stream that takes some, and else the body.

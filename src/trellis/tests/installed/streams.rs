@@ -96,19 +96,18 @@ fn check_at(address: SocketAddr, steps: &str, code: i32, parts: &[&str]) {
 fn a_wait_reads_the_complete_events_of_an_open_stream() {
     let steps = r#"Then WEB answers GET /events with / containing "paid" within 30 seconds
         And WEB answers GET /events with / containing "shipp" within 2 seconds"#;
-    let failure = ["at And WEB answers", "event: paid", "kind: violation"];
+    let failure = ["at And WEB answers", "paid: 7", "kind: violation"];
     check(EVENTS, steps, 1, &failure);
 }
 
 #[test]
 fn an_open_stream_proves_no_absence() {
-    let wait = r#"Then WEB answers GET /events with `contains("paid")` within 30 seconds"#;
+    let wait = r#"Then WEB answers GET /events with `any(.event == "paid")` within 30 seconds"#;
     for steps in [
         &format!("{wait}\nAnd the answer does not contain \"lost\""),
         &format!("{wait}\nAnd the answer has / containing \"lost\""),
         &format!("{wait}\nAnd the answer is:\n```\nevent: paid\ndata: 7\n```"),
-        r#"Then WEB answers GET /events with `contains("lost") | not` within 1 second"#,
-        r#"Then WEB answers GET /events with `[scan("event:")] | length` = 1 within 1 second"#,
+        r#"Then WEB answers GET /events with `all(.event != "lost")` within 1 second"#,
     ] {
         check(EVENTS, steps, 1, &["still open", "kind: inconclusive"]);
     }
@@ -116,6 +115,8 @@ fn an_open_stream_proves_no_absence() {
         Then the answer arrives within 2 seconds
         And the answer does not contain "lost""#;
     check(EVENTS, period, 0, &[]);
+    let lacks = format!("{period}\nAnd the answer has / containing \"lost\"");
+    check(EVENTS, &lacks, 1, &["kind: violation"]);
 }
 
 #[test]
@@ -125,6 +126,92 @@ fn the_answer_after_a_wait_is_the_whole_of_a_stream_that_ends() {
         And the answer contains "shipped"
         And the answer does not contain "lost""#;
     check_with_end(EVENTS, Some(b"ed\ndata: 7\n\n"), steps, 0, &[]);
+}
+
+/// Sends `text` to the earlier streams at each request for `/order`. Its other responses are streams that begin with a greeting.
+#[track_caller]
+fn check_feed(text: &'static str, steps: &str, code: i32, parts: &[&str]) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        let mut open: Vec<TcpStream> = Vec::new();
+        for mut stream in listener.incoming().take(1000).flatten() {
+            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            let head: Vec<_> = lines.take_while(|it| !it.is_empty()).collect();
+            if head.first().is_some_and(|it| it.contains("/order")) {
+                for earlier in &mut open {
+                    let _ = earlier.write_all(text.as_bytes());
+                }
+                open.retain(|_| !text.contains("last"));
+                let _ = stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n");
+            } else if write!(stream, "{HEAD}\r\ndata: hello\n\n").is_ok() {
+                open.push(stream);
+            }
+        }
+    });
+    check_at(address, steps, code, parts);
+}
+
+const GREETED: &str = r#"Then WEB answers GET /events with / containing "hello" within 30 seconds"#;
+
+#[test]
+fn events_stay_open_from_step_to_step_without_a_declaration() {
+    const PAID: &str = "event: paid\ndata: {\"id\": 7}\n\n";
+    for first in [
+        GREETED,
+        "Then WEB answers GET /events with 200 within 30 seconds",
+    ] {
+        let steps = format!(
+            r#"{first}
+            When I send POST /order to WEB
+            Then WEB answers GET /events with /1/data/id = 7 within 30 seconds
+            When I close GET /events to WEB
+            Then the answer has `map(.event)` = ["message", "paid"]
+            And the answer does not contain "lost"
+            And for 200 ms, WEB answers GET /events with `all(.event != "paid")`"#
+        );
+        check_feed(PAID, &steps, 0, &[]);
+    }
+    let absence = format!(
+        r#"{GREETED}
+        When I send POST /order to WEB
+        Then for 30 seconds, WEB answers GET /events with `all(.event != "paid")`"#
+    );
+    check_feed(PAID, &absence, 1, &["kind: violation"]);
+    let other_user = format!(
+        r#"{GREETED}
+        When I send POST /order to WEB
+        And requests carry these headers:
+          | header | value |
+          | x-user | bob   |
+        Then WEB answers GET /events with / containing "paid" within 1 second"#
+    );
+    check_feed(
+        PAID,
+        &other_user,
+        1,
+        &["at Then WEB", "\"paid\"", "kind: violation"],
+    );
+}
+
+#[test]
+fn the_last_events_of_a_stream_that_ends_between_steps_are_read_once() {
+    let steps = format!(
+        r#"{GREETED}
+        When I send POST /order to WEB
+        Then WEB answers GET /events with / containing "last" within 30 seconds
+        And the answer does not contain "lost"
+        And WEB answers GET /events with `length` = 1 within 30 seconds"#
+    );
+    check_feed("data: last\n\n", &steps, 0, &[]);
+}
+
+#[test]
+fn a_filter_for_a_text_proves_no_absence_from_a_list() {
+    let steps = r#"When I begin sending GET /events to WEB
+        Then the answer arrives within 1 second
+        And the answer has `contains("paid") | not`"#;
+    check(EVENTS, steps, 1, &["cannot look for a string in an array"]);
 }
 
 #[test]
@@ -145,7 +232,7 @@ fn a_claim_does_not_depend_on_the_spelling_of_events() {
         And the answer contains "event:paid"
         And the answer contains "Renée"
         And the answer has / containing "Renée"
-        And the answer has `[scan("event: paid")] | length` = 1
+        And the answer has `map(.event)` = ["paid", "message"]
         And the answer does not contain "event: lost"
         And the answer does not contain "Renée""#;
     let failure = ["not to contain \"Renée\"", "kind: violation"];

@@ -21,7 +21,11 @@ pub(super) struct Followed {
 }
 
 impl Followed {
-    pub(super) fn new(client: &NodeClient, reading: &Reading) -> Result<Self, Problem> {
+    pub(super) fn new(
+        client: &NodeClient,
+        reading: &Reading,
+        reads_body: bool,
+    ) -> Result<Self, Problem> {
         let Reading {
             request,
             variables,
@@ -29,7 +33,8 @@ impl Followed {
             ..
         } = reading;
         let (call, ending) =
-            Call::following(client, request, variables, *answer_within).map_err(problem)?;
+            Call::following(client, request, variables, *answer_within, reads_body)
+                .map_err(problem)?;
         Ok(Self {
             call,
             ending,
@@ -154,7 +159,7 @@ impl Expectation {
         outcome
     }
 
-    fn reads_body(&self, request: &Request) -> bool {
+    pub(super) fn reads_body(&self, request: &Request) -> bool {
         match &self.condition {
             Some(condition) => Section::of(&condition.value) == Some(Section::Body),
             None => !self.is_about_status(request),

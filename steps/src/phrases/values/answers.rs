@@ -233,10 +233,11 @@ async fn check_answer(world: &mut TrellisWorld, conditions: &[ConditionText]) ->
         let response = unread_answer(world)?;
         let part = response.part_for(&condition).await?;
         let found = known_value(world, &condition.value, part)?;
-        if !response.meets(&condition, found.as_ref()) {
+        let tested = response.test(&condition, found.as_ref());
+        if tested != Ok(true) {
             let in_body = Section::of(&condition.value) == Some(Section::Body);
             let doubt = response.doubt_of_rest().filter(|_| in_body);
-            let mismatch = condition.mismatch(found.as_ref()).or(doubt);
+            let mismatch = tested.err().map(|it| it.to_string()).or(doubt);
             is_refuted |= mismatch.is_none();
             let why = mismatch.map_or_default(|it| format!(": {it}"));
             let advice = condition.advice_for(found.as_ref());

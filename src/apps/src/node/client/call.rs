@@ -1,9 +1,8 @@
 //! The request of a step, from its rendering to its response.
 //!
-//! A stream of server-sent events may never end. It has arrived when its head has, and its body is the complete events so far.
-//! A request that is declared as a stream outlives its call, and its body is the list of its messages.
+//! A stream has arrived when its head has, and its body is the list of its messages so far. It outlives its call.
 
-use std::{future::ready, sync::Arc, time::Duration};
+use std::{future::ready, pin::pin, sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::BoxFuture};
 use node_http::{Connections, Departure, Event, EventStream, LastWord, Listener};
@@ -19,7 +18,7 @@ use super::{
     command::Printed,
     response::{Response, streamed::doubt_of},
     shown::Sent,
-    stream::{StreamUse, end_of, gap_of},
+    stream::{self, StreamUse, end_of, gap_of, undeclared},
 };
 
 /// The time limit of a request whose caller has the real one.
@@ -37,7 +36,7 @@ pub struct Call {
     pub sent: Arc<Sent>,
     request: Arc<Request>,
     stream: watch::Receiver<Option<EventStream>>,
-    /// Set if that outlives it.
+    /// Set if its request is declared as a stream.
     shared: Option<Stream>,
 }
 
@@ -50,6 +49,18 @@ struct Manner {
     keeps_streams: bool,
     /// Whether its step waits for a response, and so does not ask for a new stream.
     is_wait: bool,
+    events: Events,
+}
+
+/// What a request that is not declared as a stream does with server-sent events.
+#[derive(Clone, Copy, PartialEq)]
+enum Events {
+    /// They end with its call.
+    Own,
+    /// They stay open for later steps.
+    Leaves,
+    /// If an earlier step has left them open, it reads those, and sends nothing.
+    Joins,
 }
 
 impl Call {
@@ -66,16 +77,22 @@ impl Call {
         Self::prepare(client, request, variables, Manner::plain(within))
     }
 
-    /// The same, but a stream is read for as long as it lasts.
+    /// The same, but a stream is read for as long as it lasts. Unless the caller `reads_body`, it needs a new status and new headers.
     pub fn following(
         client: &NodeClient,
         request: &Request,
         variables: &Variables,
         within: Duration,
+        reads_body: bool,
     ) -> Result<(Self, Ending), RequestError> {
         let manner = Manner {
             keeps_streams: true,
             is_wait: true,
+            events: if reads_body {
+                Events::Joins
+            } else {
+                Events::Leaves
+            },
             ..Manner::plain(within)
         };
         Self::prepare(client, request, variables, manner)
@@ -94,6 +111,7 @@ impl Call {
             connections: departure.connections(),
             resend: Resend::Never,
             keeps_streams: request.is_stream(),
+            events: Events::Own,
             ..Manner::plain(UNLIMITED)
         };
         let (call, mut ending) =
@@ -122,12 +140,7 @@ impl Call {
         client: &NodeClient,
         request: &Request,
     ) -> Result<Option<(Self, Response)>, RequestError> {
-        let own = client.own(request)?;
-        if own.stream.is_none() {
-            return Ok(None);
-        }
-        let (usage, sent) = StreamUse::new(client, own, &Variables::new())?;
-        let Some(stream) = usage.close().await else {
+        let Some((stream, sent)) = stream::close(client, client.own(request)?).await? else {
             return Ok(None);
         };
         let call = Self::of_stream(client, request, sent, stream);
@@ -140,10 +153,10 @@ impl Call {
         let own = client.own(request).ok().filter(|it| it.stream.is_some())?;
         let (usage, _) = StreamUse::new(client, own, &Variables::new()).ok()?;
         let gap = gap_of(client, &usage.stream).filter(|_| usage.is_known())?;
-        Some(format!("{}: {}", usage.stream.name, doubt_of(&gap, true)?))
+        Some(format!("{}: {}", usage.stream.name, doubt_of(&gap)?))
     }
 
-    /// Whether its stream outlives it.
+    /// Whether its request is declared as a stream.
     pub fn is_shared(&self) -> bool {
         self.shared.is_some()
     }
@@ -225,7 +238,11 @@ impl Call {
         }
         let (rendered, sent) = client.render_and_show(own, variables)?;
         let listener = manner.connections.listener.insert(Listener::default());
-        let stream = listener.stream();
+        let open = own.open.upgrade();
+        let open = open.filter(|_| manner.events == Events::Joins);
+        let joined = open.and_then(|it| undeclared::find(&it, client, &rendered));
+        let stream = (joined.as_ref()).map_or_else(|| listener.stream(), |it| it.messages.clone());
+        let rendered = Arc::new(rendered);
         let call = Self {
             client: NodeClient {
                 printed: own.port().is_none().then(Printed::default),
@@ -242,14 +259,18 @@ impl Call {
             client.with_evidence(|it| {
                 (it.name, it.has_succeeded) = (client.name_of(&own.request), false);
             });
-            let received = own.receive(&rendered, &manner).await.inspect_err(|_| {
-                client.with_evidence(|it| it.unanswered = Some(client.name_of(&own.request)));
-            })?;
-            let response = own.read(received, manner.within).await?;
+            let within = manner.within;
+            let received = own
+                .receive(&rendered, manner, joined)
+                .await
+                .inspect_err(|_| {
+                    client.with_evidence(|it| it.unanswered = Some(client.name_of(&own.request)));
+                })?;
+            let response = own.read(received, within).await?;
             let has_succeeded = response.answer.is_success;
-            let failed = match rendered {
+            let failed = match &*rendered {
                 Rendered::Command(command, input) if !has_succeeded => {
-                    Some(client.shell_command(escape::words(&command), input))
+                    Some(client.shell_command(escape::words(command), input.clone()))
                 }
                 _ => None,
             };
@@ -306,12 +327,7 @@ impl Call {
         received.extent = Extent::Whole;
         received.answer.status = status;
         received.answer.is_success = status == 0;
-        let open = self
-            .client
-            .own(&self.request)?
-            .stream
-            .as_ref()
-            .and_then(|it| it.open.upgrade());
+        let open = self.client.own(&self.request)?.open.upgrade();
         if let Some(open) = open.filter(|_| is_over) {
             open.open
                 .lock()
@@ -320,28 +336,55 @@ impl Call {
         self.read(received, within).await
     }
 
+    /// The response, or the stream that it has `joined`.
     async fn receive(
         &self,
-        rendered: &Rendered,
-        manner: &Manner,
+        rendered: &Arc<Rendered>,
+        manner: Manner,
+        joined: Option<Stream>,
     ) -> Result<Received, RequestError> {
         let own = self.client.own(&self.request)?;
-        let route = Route {
-            connections: Some(&manner.connections),
-            resend: manner.resend,
+        let send = |request: Request, within| {
+            let client = self.client.clone();
+            let rendered = Arc::clone(rendered);
+            let connections = manner.connections;
+            async move {
+                let route = Route {
+                    connections: Some(&connections),
+                    resend: manner.resend,
+                };
+                (client.send_rendered(&request, &rendered, route, within)).await
+            }
         };
         if own.port().is_none() {
-            return self
-                .client
-                .send_rendered(own, rendered, route, manner.within)
-                .await;
+            return send(own.clone(), manner.within).await;
         }
+        let mut whole = pin!(async {
+            if let Some(stream) = joined {
+                return undeclared::rest_of(&stream).await;
+            }
+            let mut whole = send(own.clone().without_limit(), UNLIMITED).boxed();
+            let status = tokio::select! {
+                biased;
+                received = &mut whole => return received,
+                status = self.stream_begins() => status,
+            };
+            let stays = manner.events != Events::Own && matches!(status, 200..300);
+            let Some(open) = own.open.upgrade().filter(|_| stays) else {
+                return whole.await;
+            };
+            let label = &self.sent.label;
+            undeclared::keep(
+                open,
+                &self.client,
+                rendered,
+                label,
+                self.stream.clone(),
+                whole,
+            )
+            .await
+        });
         let within = own.answer_within.unwrap_or(manner.within);
-        let unlimited = own.clone().without_limit();
-        let mut whole = Box::pin(
-            self.client
-                .send_rendered(&unlimited, rendered, route, UNLIMITED),
-        );
         if let Ok(received) = timeout(within, &mut whole).await {
             return received;
         }
@@ -381,10 +424,7 @@ impl Call {
             received.last_status = last_status;
             return Some(received);
         }
-        let mut received = match self.shared {
-            Some(_) => Received::of_messages(status, headers, events),
-            None => Received::of_events(status, headers, events),
-        };
+        let mut received = Received::of_messages(status, headers, events);
         if self.is_command() || self.is_grpc() {
             (received.answer.status, received.http_status) = (0, None);
         }
@@ -413,6 +453,7 @@ impl Manner {
             within,
             keeps_streams: false,
             is_wait: false,
+            events: Events::Leaves,
         }
     }
 }

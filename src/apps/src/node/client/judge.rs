@@ -60,7 +60,7 @@ impl NodeClient {
     ) -> Result<(), RequestError> {
         let is_command = matches!(request.kind, RequestKind::Command(_));
         if !received.answer.is_success
-            || received.is_list
+            || received.events.is_some()
             || is_command && request.expected.is_some()
         {
             return Ok(());

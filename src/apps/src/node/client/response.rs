@@ -7,7 +7,6 @@ pub(super) mod streamed;
 use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
-use node_http::EventStream;
 use readable::{is_received, joined, without_values};
 use reqwest::header::HeaderMap;
 use trellis_requests::{
@@ -161,17 +160,15 @@ impl Response {
     /// Whether `part` is in its unfiltered body, in a string of its JSON, or in its events.
     pub fn contains(&self, part: &str) -> bool {
         match &self.received.events {
-            Some(all) if self.is_list() && !EventStream::are_events(&self.received.headers) => {
-                streams::contain(all, part)
-            }
-            Some(all) => events::contain(all, part),
+            Some(all) if self.has_events() => events::contain(all, part),
+            Some(all) => streams::contain(all, part),
             None => has_text(self.answer.text.trim(), part),
         }
     }
 
     /// Whether `text` is its body, or the string that its JSON or the filter of its request gives.
     pub fn is(&self, text: &str) -> bool {
-        let events = self.received.events.as_ref().filter(|_| !self.is_list());
+        let events = self.received.events.as_ref().filter(|_| self.has_events());
         self.answer.text.trim() == text
             || self.answer.value.as_str() == Some(text)
             || events.is_some_and(|it| events::are(it, text))
@@ -192,7 +189,7 @@ impl Response {
 
     /// What was `found` at `value`, for a message. Of a whole stream, that is its last events.
     pub fn shown_part(&self, value: &ValueRef, found: Option<&Value>, chars_max: usize) -> String {
-        if let Some(messages) = self.last_events(chars_max).filter(|_| self.is_list()) {
+        if let Some(messages) = self.last_events(chars_max) {
             if found == Some(&self.answer.value) && !self.request.has_filter() {
                 return messages;
             }
@@ -202,14 +199,9 @@ impl Response {
                 self.masked_part(value, &found)
             );
         }
-        let Some(found) = found else {
-            return "missing".to_owned();
-        };
-        let is_whole = found.as_str() == Some(self.answer.text.trim());
-        match is_whole.then(|| self.last_events(chars_max)).flatten() {
-            Some(events) => json::shown(&events.into()),
-            None => self.masked_part(value, &json::shown_up_to(found, chars_max)),
-        }
+        found.map_or("missing".to_owned(), |it| {
+            self.masked_part(value, &json::shown_up_to(it, chars_max))
+        })
     }
 
     /// Why a search for `text` that finds nothing proves nothing.
@@ -335,7 +327,7 @@ impl Response {
             && self.received.extent != Extent::Whole
             && self.searched_in_events(condition).is_none()
             && condition.holds(part.value.as_ref())
-            && !self.is_lasting_presence(condition).await
+            && self.holds_without_messages(condition).await
         {
             part.doubt = self.doubt_of_rest();
         }

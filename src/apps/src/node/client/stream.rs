@@ -2,6 +2,7 @@
 
 mod connection;
 mod method;
+pub(super) mod undeclared;
 
 use std::{sync::Arc, time::Duration};
 
@@ -43,7 +44,7 @@ impl StreamUse {
         variables: &Variables,
     ) -> Result<(Self, Sent), RequestError> {
         let streaming = own.stream.as_ref().expect("it is a stream");
-        let open = streaming.open.upgrade().ok_or(RequestError::NoStep)?;
+        let open = own.open.upgrade().ok_or(RequestError::NoStep)?;
         let (rendered, mut sent) = client.render_and_show(own, variables)?;
         let name = format!("{} to {}", sent.label, client.node.name());
         let mut message = None;
@@ -83,6 +84,7 @@ impl StreamUse {
                 messages: first.messages.subscribe(),
                 end: first.end.subscribe(),
                 input: sender,
+                outcome: Arc::default(),
             }
         });
         let this = Self {
@@ -166,16 +168,29 @@ impl StreamUse {
     pub(super) fn is_known(&self) -> bool {
         self.first.is_none()
     }
+}
 
-    /// Closes the stream. `None` if no step has opened it.
-    pub(super) async fn close(self) -> Option<Stream> {
-        let (stream, guard) = self.open.open.lock().remove(&self.key)?;
-        drop(guard);
-        // Its task has the sender, and may still get the result of a gRPC call.
-        let mut end = stream.end.clone();
-        while end.changed().await.is_ok() {}
-        Some(stream)
-    }
+/// Closes the stream of `own`. `None` if no step has opened it.
+pub(super) async fn close(
+    client: &NodeClient,
+    own: &Request,
+) -> Result<Option<(Stream, Sent)>, RequestError> {
+    let (key, sent) = if own.stream.is_some() {
+        let (usage, sent) = StreamUse::new(client, own, &Variables::new())?;
+        (usage.key, sent)
+    } else {
+        let (rendered, sent) = client.render_and_show(own, &Variables::new())?;
+        (undeclared::key_of(client, &rendered), sent)
+    };
+    let open = own.open.upgrade().ok_or(RequestError::NoStep)?;
+    let Some((stream, guard)) = open.open.lock().remove(&key) else {
+        return Ok(None);
+    };
+    drop(guard);
+    // Its task has the sender, and may still get the result of a gRPC call.
+    let mut end = stream.end.clone();
+    while end.changed().await.is_ok() {}
+    Ok(Some((stream, sent)))
 }
 
 impl Rendered {

@@ -1,14 +1,14 @@
 //! A response that is a stream: its last messages, and what its messages so far can prove.
 
+use std::sync::Arc;
+
+use node_http::EventStream;
 use reqwest::{StatusCode, header::HeaderMap};
-use trellis_requests::{
-    Condition, DONE_WITHIN, Extent, Protocol, Received, RequestError, events, streams,
-};
+use trellis_requests::{Condition, DONE_WITHIN, Extent, Protocol, Received, RequestError, streams};
 
 use super::{Response, searched_in_body};
 
-const OPEN_STREAM: &str = "the stream of events is still open, so more may follow; to judge the events of a period, write `I begin sending` and `the answer arrives within` that time";
-const OPEN_LIST: &str = "the stream is still open, so more messages may follow; wait for one, or judge a period with `for 2 seconds, ..` or after `I close`";
+const OPEN: &str = "the stream is still open, so more messages may follow; wait for one, or judge a period with `for 2 seconds, ..` or after `I close`";
 const UNCONNECTED: &str = "the command has printed no message, so it may not be connected, or may buffer its output; first wait for a message that shows its connection";
 const INTERRUPTED: &str = "its node is paused, or has been down since the stream was opened, so messages may be missing; close the stream, and open a new one";
 const CUT_STREAM: &str = "the stream of events was cut off, so later events may be missing";
@@ -33,22 +33,23 @@ impl Response {
 
     /// Whether it is the list of the messages of a stream.
     pub fn is_list(&self) -> bool {
-        self.received.is_list
+        self.received.events.is_some()
+    }
+
+    /// Whether its messages are server-sent events.
+    pub(super) fn has_events(&self) -> bool {
+        EventStream::are_events(&self.received.headers)
     }
 
     /// If it is a stream, its last events in about `chars_max` characters, masked.
     pub fn last_events(&self, chars_max: usize) -> Option<String> {
-        let shown = if self.is_list() {
-            streams::shown
-        } else {
-            events::shown
-        };
-        Some(self.masked(&shown(self.received.events.as_ref()?, chars_max)))
+        let events = self.received.events.as_ref()?;
+        Some(self.masked(&streams::shown(events, chars_max)))
     }
 
     /// The text that `condition` looks for in its events, if it is a stream and `condition` is such a search.
     pub(super) fn searched_in_events<'a>(&self, condition: &'a Condition) -> Option<&'a str> {
-        searched_in_body(condition, &self.request).filter(|_| self.received.events.is_some())
+        searched_in_body(condition, &self.request).filter(|_| self.is_list())
     }
 
     /// Why a message that it lacks may have been sent all the same.
@@ -62,44 +63,29 @@ impl Response {
 
     /// Why its body refutes nothing, if more of that may follow.
     pub fn doubt_of_rest(&self) -> Option<String> {
-        doubt_of(&self.received.extent, self.is_list())
+        doubt_of(&self.received.extent)
     }
 
-    /// Whether the events of an open stream prove `condition`: it must not hold without them.
-    ///
-    /// Unless it is about a list of the messages so far, it must still hold if they come again.
-    pub(super) async fn is_lasting_presence(&self, condition: &Condition) -> bool {
-        let holds_for = async |times| {
-            let events = self.received.events.as_deref()?;
-            let repeated = std::iter::repeat_n(events, times)
-                .flatten()
-                .cloned()
-                .collect();
-            let of = if self.is_list() {
-                Received::of_messages
-            } else {
-                Received::of_events
-            };
-            let received = of(StatusCode::OK, HeaderMap::new(), repeated);
-            let other = Self::read(&self.client, &self.request, received, DONE_WITHIN)
-                .await
-                .ok()?;
-            let part = other.part(&condition.value).await.ok()?;
-            Some(condition.holds(part.value.as_ref()))
+    /// Whether `condition` also holds for a stream without a message, which makes it a claim of absence.
+    pub(super) async fn holds_without_messages(&self, condition: &Condition) -> bool {
+        let empty = Received::of_messages(StatusCode::OK, HeaderMap::new(), Arc::default());
+        let part = async {
+            let other = Self::read(&self.client, &self.request, empty, DONE_WITHIN).await?;
+            other.part(&condition.value).await
         };
-        holds_for(0).await != Some(true) && (self.is_list() || holds_for(2).await == Some(true))
+        part.await
+            .is_ok_and(|it| condition.holds(it.value.as_ref()))
     }
 }
 
 /// Why a body of this `extent` refutes nothing.
-pub(in crate::node::client) fn doubt_of(extent: &Extent, is_list: bool) -> Option<String> {
+pub(in crate::node::client) fn doubt_of(extent: &Extent) -> Option<String> {
     match extent {
         Extent::Whole => None,
-        Extent::Open if is_list => Some(OPEN_LIST.to_owned()),
+        Extent::Open => Some(OPEN.to_owned()),
         Extent::Ended(end) => Some(RequestError::StreamEnded(end.clone()).to_string()),
         Extent::Interrupted => Some(INTERRUPTED.to_owned()),
         Extent::Unconnected => Some(UNCONNECTED.to_owned()),
-        Extent::Open => Some(OPEN_STREAM.to_owned()),
         Extent::Cut => Some(CUT_STREAM.to_owned()),
     }
 }

@@ -30,6 +30,8 @@ use crate::node::client::{
 const MESSAGES_MAX: usize = 500_000;
 /// How long a node may take to accept the close of a WebSocket.
 const CLOSE_WITHIN: Duration = Duration::from_secs(1);
+/// The end of a stream whose response is complete.
+pub(super) const RESPONSE_ENDED: &str = "the node has ended its response";
 
 /// The error says how a stream has ended.
 pub(super) type Ended<T = Infallible> = Result<T, String>;
@@ -227,7 +229,7 @@ async fn follow_body(response: &mut reqwest::Response, collector: &mut Collector
         collector.add_bytes(&chunk)?;
     }
     collector.finish()?;
-    Err("the node has ended its response".to_owned())
+    Err(RESPONSE_ENDED.to_owned())
 }
 
 impl Collector<'_> {
