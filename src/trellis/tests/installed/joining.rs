@@ -53,6 +53,40 @@ fn a_node_with_the_name_of_a_public_peer_is_another_node() {
 }
 
 #[test]
+fn participants_of_two_programs_converge_finalize_and_sync() {
+    let trellis = trellis();
+    trellis.ok(&["init", "devchain"]);
+    let file = "extends = 'devchain.toml'\n[kinds.signer]
+        program = 'sh'\nargs = ['-c', 'echo up; exec sleep 1000']\nports = {}\nfiles = {}\nready = ['log up']";
+    trellis.write("apps/mine.toml", file);
+    let up = trellis.up(&["devchain", "--name", "public", "--nodes", "1"]);
+    let p2p = public(&trellis, "p2p");
+    let port = p2p.trim_end_matches('/').rsplit(':').next().unwrap();
+    let peers = format!(
+        "Given the application is \"mine\"
+        And I have public cryptarchia endpoint peers:
+        | public_cryptarchia_endpoint | username | password |
+        | {} | | |",
+        public(&trellis, "http")
+    );
+    let joins = format!(
+        "And we join an external network
+        And I have initial peers:
+        | initial_peer |
+        | /ip4/127.0.0.1/tcp/{port} |"
+    );
+    let claims = "And a cluster of 2 validator and 2 signer nodes
+        Then all nodes have at least 5 blocks and converged to within 2 blocks in 60 seconds
+        And all nodes share the same LIB at or above height 2 in 60 seconds
+        And I wait for all nodes to be synced to the chain in";
+    assert_steps(&trellis, &format!("{peers}\n{joins}\n{claims} 60 seconds"), 0, &[]);
+    let alone = format!("{peers}\n{claims} 5 seconds");
+    assert_steps(&trellis, &alone, 1, &["at And I wait for all nodes"]);
+    trellis.ok(&["down"]);
+    up.wait();
+}
+
+#[test]
 fn up_says_what_it_lacks_to_join_a_chain() {
     let trellis = with_file(SLEEPER);
     let public_up = trellis.up(&["devchain", "--name", "public", "--nodes", "1"]);
