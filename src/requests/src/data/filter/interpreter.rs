@@ -38,6 +38,15 @@ def tonumber:
     end;
 "#;
 
+/// Replaces the `contains` of jaq, for which a list lacks every text. As in jq, that is an error.
+const CONTAINS: &str = r#"
+def plain_contains($part): contains($part);
+def contains($part):
+  if (isarray or isobject) and type != ($part | type)
+  then error("cannot look for a \($part | type) in an \(type); apply `contains` to its items, or write `tojson` before it")
+  else plain_contains($part) end;
+"#;
+
 /// Replaces `length`, which is 0 for the `null` of a misspelt key. The string is [`REPORTED_NULL`].
 const STRICT_LENGTH: &str = r#"
 def plain_length: length;
@@ -142,7 +151,7 @@ pub(super) fn compile(
     let definitions = jaq_core::defs()
         .chain(jaq_std::defs())
         .chain(jaq_json::defs())
-        .chain([TO_NUMBER, more].into_iter().flat_map(|text| {
+        .chain([TO_NUMBER, CONTAINS, more].into_iter().flat_map(|text| {
             load::parse(text, |it| it.defs()).expect("the definitions are valid")
         }));
     let functions = jaq_core::funs()
