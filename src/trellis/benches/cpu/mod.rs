@@ -6,13 +6,8 @@ pub(crate) const TICK_MS: u32 = 10;
 
 /// The user and system time of all ended descendants.
 pub(crate) fn ticks_of_children() -> u32 {
-    ticks("self", 16)
-}
-
-/// The sum of this `field` in the `stat` of a process, and the next one.
-pub(crate) fn ticks(process: &str, field: usize) -> u32 {
-    let stat = fs::read_to_string(format!("/proc/{process}/stat")).expect("Linux has this file");
+    let stat = fs::read_to_string("/proc/self/stat").expect("Linux has this file");
     let (_, fields) = stat.rsplit_once(") ").expect("the name is in parentheses");
-    let times = fields.split(' ').skip(field - 3).take(2);
+    let times = fields.split(' ').skip(13).take(2);
     times.flat_map(str::parse::<u32>).sum()
 }
