@@ -5,11 +5,17 @@ mod code;
 mod digits;
 mod interpreter;
 mod keys;
+mod library;
 mod predicate;
 mod selection;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
+use parking_lot::Mutex;
 use tokio::{sync::Semaphore, task::spawn_blocking};
 use trellis_clock::{Instant, timeout};
 
@@ -32,6 +38,8 @@ use crate::data::{
 const WORKERS_MAX: usize = 4;
 /// For each so many bytes of an answer and of its own values, a filter has one more second.
 const BYTES_PER_SECOND: usize = 1 << 20;
+/// The number of filters that a process remembers as checked, or as compiled.
+const REMEMBERED_MAX: usize = 4_000;
 
 /// A valid filter.
 #[derive(Debug)]
@@ -42,7 +50,7 @@ pub struct Filter {
     /// The same filter, if it only selects values.
     pub selection: Option<Selection>,
     /// The keys that it reads.
-    pub keys: keys::Keys,
+    pub keys: Arc<keys::Keys>,
     workers: Arc<Semaphore>,
     /// The queue of the answers to load, so that their wait for a worker is not part of the time of the filter.
     pub turns: Semaphore,
@@ -68,15 +76,10 @@ impl Filter {
             ));
         }
         let selection = Selection::parse(&code.text);
-        let mut keys = keys::Keys::default();
-        if selection.is_none() {
-            let compiled = worker::on_large_stack(|| {
-                let compiled = interpreter::compile(&code.text, &code.bindings, "");
-                compiled.map(|_| keys::Keys::of(&code.text))
-            });
-            keys =
-                compiled.map_err(|problem| format!("cannot check the jq filter: {problem}"))??;
-        }
+        let keys = match selection {
+            Some(_) => Arc::default(),
+            None => checked(&code)?,
+        };
         Ok(Self {
             selection,
             keys,
@@ -93,7 +96,7 @@ impl Filter {
             code: self.code.clone(),
             is_plain_jq: true,
             selection: Selection::parse(&self.code.text),
-            keys: self.keys.clone(),
+            keys: Arc::clone(&self.keys),
             workers: Arc::clone(&self.workers),
             turns: Semaphore::new(WORKERS_MAX),
         }
@@ -204,6 +207,26 @@ impl Filter {
         let result = result.await.map_err(|error| error.to_string())??;
         json::received(&result).map_err(|problem| format!("cannot read its result: {problem}"))
     }
+}
+
+/// The keys that `code` reads, if it is valid. The check and the run of a step ask for that several times.
+fn checked(code: &Code) -> Result<Arc<keys::Keys>, String> {
+    static CHECKED: Mutex<BTreeMap<String, Arc<keys::Keys>>> = Mutex::new(BTreeMap::new());
+    // The name of a bound value stands for its content, so the text is enough.
+    if let Some(keys) = CHECKED.lock().get(&code.text) {
+        return Ok(Arc::clone(keys));
+    }
+    let compiled = worker::on_stack_for(&code.text, || {
+        let compiled = interpreter::compile(&code.text, &code.bindings, false);
+        compiled.map(|_| Arc::new(keys::Keys::of(&code.text)))
+    });
+    let keys = compiled.map_err(|problem| format!("cannot check the jq filter: {problem}"))??;
+    let mut all = CHECKED.lock();
+    if all.len() >= REMEMBERED_MAX {
+        all.clear();
+    }
+    all.insert(code.text.clone(), Arc::clone(&keys));
+    Ok(keys)
 }
 
 #[cfg(test)]

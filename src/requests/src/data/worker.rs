@@ -35,6 +35,8 @@ const IDLE_MAX: usize = 8;
 const LARGE_STACK_BYTES: usize = 128 << 20;
 /// The length of a text for which that stack suffices.
 pub(crate) const LARGE_STACK_TEXT_BYTES_MAX: usize = 8_000;
+/// The stack for short texts.
+const SMALL_STACK_BYTES: usize = 8 << 20;
 
 static IDLE: Mutex<Vec<Worker>> = Mutex::new(Vec::new());
 
@@ -84,8 +86,21 @@ pub(crate) fn run(job: &Job, input: &str, within: Duration) -> Result<String, St
 
 /// Runs `work` in this process, on a stack that suffices to parse [`LARGE_STACK_TEXT_BYTES_MAX`] bytes.
 pub(crate) fn on_large_stack<T: Send>(work: impl FnOnce() -> T + Send) -> Result<T, String> {
+    on_stack(LARGE_STACK_BYTES, work)
+}
+
+/// The same on a stack that suffices to parse `text`. The C library reuses a small stack, but maps each large one anew.
+pub(crate) fn on_stack_for<T: Send>(
+    text: &str,
+    work: impl FnOnce() -> T + Send,
+) -> Result<T, String> {
+    let bytes = LARGE_STACK_BYTES / LARGE_STACK_TEXT_BYTES_MAX * text.len();
+    on_stack(bytes.max(SMALL_STACK_BYTES), work)
+}
+
+fn on_stack<T: Send>(bytes: usize, work: impl FnOnce() -> T + Send) -> Result<T, String> {
     thread::scope(|scope| {
-        let thread = thread::Builder::new().stack_size(LARGE_STACK_BYTES);
+        let thread = thread::Builder::new().stack_size(bytes);
         let thread = thread.spawn_scoped(scope, work);
         let thread = thread.map_err(|error| format!("cannot start a thread for it: {error}"))?;
         thread

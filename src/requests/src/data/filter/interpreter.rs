@@ -8,12 +8,15 @@ use std::{
 use jaq_core::{
     Compiler, Ctx, Vars,
     data::JustLut,
-    load::{self, Arena, File, Loader},
+    load::{Arena, File, Loader},
 };
 use jaq_json::{Num, Val, read};
 use regex::Regex;
 
-use super::Bindings;
+use super::{
+    Bindings, REMEMBERED_MAX,
+    library::{self, Library},
+};
 use crate::data::{
     json::{self, Value},
     text::{BYTES_MAX, TextForm, shortened, table_of},
@@ -65,9 +68,9 @@ struct Program<'a> {
     values: Vec<Val>,
 }
 
-/// The filters that a worker has compiled, by their code and further definitions.
+/// The filters that a worker has compiled, by their code and whether `length` is strict.
 #[derive(Default)]
-pub(crate) struct Interpreter(HashMap<(String, &'static str), Compiled>);
+pub(crate) struct Interpreter(HashMap<(String, bool), Compiled>);
 
 impl Interpreter {
     /// The result of the filter `code` for the answer `text`, as [`json::sent`] writes it.
@@ -104,7 +107,7 @@ impl Interpreter {
         if !is_plain_jq && self.measures_missing_key(program, input)? {
             return Ok(json::sent(&Value::Missing));
         }
-        let filter = self.compiled(program, "")?;
+        let filter = self.compiled(program, false)?;
         let Some(result) = only_result(filter, program, input.clone())? else {
             return Ok(json::sent(&Value::Missing));
         };
@@ -126,34 +129,38 @@ impl Interpreter {
         if !program.code.contains("length") {
             return Ok(false);
         }
-        let strict = self.compiled(program, STRICT_LENGTH)?;
+        let strict = self.compiled(program, true)?;
         let measures_null =
             only_result(strict, program, input.clone()).is_err_and(|it| it.contains(NO_LENGTH));
         Ok(measures_null && only_result(strict, program, with_traced_nulls(input)).is_err())
     }
 
-    fn compiled(&mut self, program: &Program, more: &'static str) -> Result<&Compiled, String> {
-        Ok(match self.0.entry((program.code.to_owned(), more)) {
+    fn compiled(&mut self, program: &Program, is_strict: bool) -> Result<&Compiled, String> {
+        // Otherwise earlier filters would use up the memory of this one.
+        if self.0.len() >= REMEMBERED_MAX {
+            self.0.clear();
+        }
+        Ok(match self.0.entry((program.code.to_owned(), is_strict)) {
             Entry::Occupied(entry) => entry.into_mut(),
-            Entry::Vacant(entry) => entry.insert(compile(program.code, program.bindings, more)?),
+            Entry::Vacant(entry) => {
+                entry.insert(compile(program.code, program.bindings, is_strict)?)
+            }
         })
     }
 }
 
 const QUOTING_ADVICE: &str = r#"; in an application file, write a recorded text as "{{ name }}", and a number as ("{{ name }}" | tonumber)"#;
 
-/// Compiles `code` after the definitions in `more`.
+/// Compiles `code`, with [`STRICT_LENGTH`] if it `is_strict`.
 pub(super) fn compile(
     code: &str,
     bindings: &Bindings,
-    more: &'static str,
+    is_strict: bool,
 ) -> Result<Compiled, String> {
-    let definitions = jaq_core::defs()
-        .chain(jaq_std::defs())
-        .chain(jaq_json::defs())
-        .chain([TO_NUMBER, CONTAINS, more].into_iter().flat_map(|text| {
-            load::parse(text, |it| it.defs()).expect("the definitions are valid")
-        }));
+    static OWN: LazyLock<[Library; 3]> =
+        LazyLock::new(|| [TO_NUMBER, CONTAINS, STRICT_LENGTH].map(Library::parse));
+    let own = if is_strict { &OWN[..] } else { &OWN[..2] };
+    let definitions = library::needed_by(code, own);
     let functions = jaq_core::funs()
         .chain(jaq_std::funs())
         .chain(jaq_json::funs())
