@@ -2,6 +2,17 @@
 //!
 //! The portable path sees only the sockets of this user.
 
+#[cfg(target_os = "linux")]
+mod netlink;
+#[cfg(not(target_os = "linux"))]
+mod netlink {
+    pub(super) fn listening(
+        _: super::AddressFamily,
+    ) -> Option<Vec<(super::SocketAddr, super::Key)>> {
+        None
+    }
+}
+
 use std::{
     fs::{self, File},
     io::{BufRead as _, BufReader},
@@ -9,7 +20,7 @@ use std::{
 };
 
 use listeners::{Listener, Protocol, SocketState};
-use rustix::process::Pid;
+use rustix::{net::AddressFamily, process::Pid};
 
 use crate::is_portable;
 
@@ -26,14 +37,19 @@ pub fn listening() -> Box<dyn Iterator<Item = (SocketAddr, Key)>> {
         let sockets = portable(Protocol::TCP).filter(|it| it.state == SocketState::Listen);
         return Box::new(sockets.map(|it| (it.socket, Key(it.process.pid.into()))));
     }
-    // They come first. Reading past them searches all connections of the machine, which takes milliseconds.
-    let rows = |table| rows(table).take_while(|it| it.is_listening);
-    Box::new(
-        ["tcp", "tcp6"]
-            .into_iter()
-            .flat_map(rows)
-            .map(|it| (it.address, it.key)),
-    )
+    let families = [(AddressFamily::INET, "tcp"), (AddressFamily::INET6, "tcp6")];
+    Box::new(families.into_iter().flat_map(|(family, table)| {
+        let asked = netlink::listening(family);
+        let read = asked.is_none().then(|| listening_in(table));
+        let asked = asked.into_iter().flatten();
+        asked.chain(read.into_iter().flatten())
+    }))
+}
+
+/// They come first in the `table`. To find their end, the kernel searches all connections of the machine, which takes milliseconds.
+fn listening_in(table: &str) -> impl Iterator<Item = (SocketAddr, Key)> + use<> {
+    let rows = rows(table).take_while(|it| it.is_listening);
+    rows.map(|it| (it.address, it.key))
 }
 
 /// Whether a UDP socket is bound to `port`.
@@ -109,6 +125,25 @@ mod tests {
     use std::net::{TcpListener, TcpStream, UdpSocket};
 
     use super::*;
+
+    #[test]
+    fn netlink_and_the_tables_agree() {
+        for (address, family, table) in [
+            ("127.0.0.1:0", AddressFamily::INET, "tcp"),
+            ("[::1]:0", AddressFamily::INET6, "tcp6"),
+        ] {
+            // A machine may lack IPv6, or the interface.
+            let Ok(listener) = TcpListener::bind(address) else {
+                continue;
+            };
+            let Some(asked) = netlink::listening(family) else {
+                continue;
+            };
+            let address = listener.local_addr().unwrap();
+            let own = asked.into_iter().find(|it| it.0 == address).unwrap();
+            assert!(listening_in(table).any(|it| it == own), "{own:?}");
+        }
+    }
 
     #[test]
     fn a_listener_is_found_with_its_process_and_a_connection_is_not() {
