@@ -22,6 +22,7 @@ use crate::{
 
 /// The number of bytes per read.
 const CHUNK_BYTES: usize = 1 << 20;
+const CHUNK_BYTES_MIN: usize = 16 << 10;
 /// The number of bytes at the beginning of a log that identify it; longer than a line with its time.
 const HEAD_BYTES: u64 = 256;
 /// Longer lines are split.
@@ -183,7 +184,9 @@ impl LogReader {
         }
         self.head = head;
         file.seek(SeekFrom::Start(self.position))?;
-        let mut chunk = vec![0; CHUNK_BYTES];
+        // Most reads find a few lines, and clearing a whole chunk would take longer than scanning them.
+        let new = usize::try_from(length - self.position).unwrap_or(CHUNK_BYTES);
+        let mut chunk = vec![0; new.clamp(CHUNK_BYTES_MIN, CHUNK_BYTES)];
         loop {
             let read = file.read(&mut chunk)?;
             if read == 0 {

@@ -1,6 +1,7 @@
 //! Finds the processes with a label, whatever their group and parent are, and signals, pauses and resumes them.
 
 use std::{
+    cell::LazyCell,
     collections::HashSet,
     io,
     time::{Duration, Instant},
@@ -21,7 +22,7 @@ use crate::{
 /// # Errors
 /// No free file descriptors.
 pub(crate) fn find(label: &Label) -> io::Result<Vec<Member>> {
-    let spared = processes::self_and_ancestors();
+    let spared = LazyCell::new(processes::self_and_ancestors);
     let mut found = table().labelled(label)?;
     found.retain(|it| !spared.contains(&it.pid));
     Ok(found)

@@ -6,7 +6,8 @@
 //! The harness adopts orphans, so the processes of its clusters are among its descendants. Only the label of a whole run needs a scan of all processes.
 
 use std::{
-    fs, io,
+    fs::{self, File},
+    io::{self, Read as _},
     os::{fd::OwnedFd, unix::process::CommandExt as _},
     process::Command,
     time::Duration,
@@ -196,10 +197,17 @@ fn lock_limit(pid: Pid) -> io::Result<Option<u64>> {
 }
 
 fn read(pid: Pid, file: &str) -> io::Result<Vec<u8>> {
-    match fs::read(format!("/proc/{pid}/{file}")) {
+    match read_whole(&format!("/proc/{pid}/{file}")) {
         Err(error) if is_exhausted(&error) => Err(error),
         read => Ok(read.unwrap_or_default()),
     }
+}
+
+/// These files have no size, so `fs::read` would feel its way with up to ten calls.
+fn read_whole(path: &str) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(4 << 10);
+    File::open(path)?.take(u64::MAX).read_to_end(&mut bytes)?;
+    Ok(bytes)
 }
 
 /// Whether the error concerns this process or machine, not the observed process.
@@ -225,7 +233,7 @@ fn numbers(folder: fs::ReadDir) -> impl Iterator<Item = i32> {
 }
 
 fn stat(path: &str) -> Option<Stat> {
-    parse(&String::from_utf8_lossy(&fs::read(path).ok()?))
+    parse(&String::from_utf8_lossy(&read_whole(path).ok()?))
 }
 
 /// The name is in brackets and may itself contain brackets and spaces.
