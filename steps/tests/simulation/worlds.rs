@@ -164,6 +164,7 @@ fn each_world_gets_its_verdict() {
         let played = Played::of(seed);
         let verdict = played.outcome.verdict;
         if count == 1 {
+            println!("{}", played.requests.join("\n"));
             println!("{}", played.outcome.events.join("\n"));
         }
         if count != WORLDS {
@@ -228,6 +229,14 @@ fn rare_worlds_get_their_verdicts() {
         (1913, "a refused connection follows unknown responses"),
         (4357, "Trellis stalls while the responses are unknown"),
         (9663, "Trellis stalls after the end of the load"),
+        (
+            4_147_930_523,
+            "a slow store makes the preflight begin again",
+        ),
+        (
+            4_147_934_249,
+            "an error page is the first response of a load",
+        ),
         (4_147_932_977, "an undeclared error answers a lost write"),
     ] {
         let played = Played::of(seed);
@@ -237,7 +246,7 @@ fn rare_worlds_get_their_verdicts() {
     }
     assert_eq!(
         hex::encode(&Sha256::digest(&scenarios)[..8]),
-        "144cc8c8e284ebb1",
+        "b20745f01422b261",
         "the generator has replaced these worlds; find seeds that have their cases:\n{scenarios}"
     );
 }

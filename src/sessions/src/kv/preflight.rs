@@ -25,19 +25,30 @@ pub(super) struct Problem(Mutex<String>);
 /// Tries all operations of `model`, until one node gets them all right.
 pub(super) async fn preflight(store: &Store, model: &dyn ClientModel) -> StepResult {
     let problem = Problem(Mutex::new("no answer".to_owned()));
-    let tries = timeout(PASSED_WITHIN, async {
+    let on_one_node = async {
         let mut turn = 0;
         loop {
             let node = store.leader_or(turn).ok_or_else(no_node)?;
             let key = store.next_key();
             match model.try_on(store, &node, &key).await {
-                Ok(()) => return model.try_copies(store, &key, &problem).await,
+                Ok(()) => return StepResult::Ok(key),
                 Err(error) => problem.note(&node, error)?,
             }
             store.await_leader().await;
             turn += 1;
         }
-    });
+    };
+    let key = passed(store, &problem, on_one_node).await?;
+    passed(store, &problem, model.try_copies(store, &key, &problem)).await
+}
+
+/// Each part has its own time, so that a distant store which needs a second try of the first is not cut short in the other.
+async fn passed<T>(
+    store: &Store,
+    problem: &Problem,
+    tries: impl Future<Output = StepResult<T>>,
+) -> StepResult<T> {
+    let tries = timeout(PASSED_WITHIN, tries);
     let seen = || {
         let last = problem.0.lock().clone();
         let statements = store.port.last_statements().into_iter();

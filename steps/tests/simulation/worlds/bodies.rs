@@ -110,6 +110,11 @@ impl Dialect {
         matches!(self.errors, Errors::Undeclared(_) | Errors::Page(_))
     }
 
+    /// Whether its errors are pages, and its reports list errors, so that only their order tells which is the usual response.
+    pub(super) fn has_only_suspects(&self) -> bool {
+        matches!(self.errors, Errors::Page(_)) && self.report.get("files").is_some()
+    }
+
     pub(super) fn error(&self) -> Response {
         match &self.errors {
             Errors::Status => Response::new(500, ""),

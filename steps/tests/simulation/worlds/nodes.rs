@@ -295,6 +295,7 @@ impl Nodes {
             _ => {
                 let is_answered = !self.is_rough();
                 let result = self.apply(&words, &request.body, is_answered);
+                self.facts.began_with_error |= !is_answered && self.facts.served == 0;
                 self.facts.served += u64::from(is_answered);
                 let dialect = &self.world.dialect;
                 match words[..] {

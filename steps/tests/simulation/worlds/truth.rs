@@ -25,6 +25,8 @@ pub(super) struct Facts {
     /// A write was applied, but answered with an error.
     pub(super) has_hidden_write: bool,
     pub(super) served: u64,
+    /// A request was answered with an error before any was served.
+    pub(super) began_with_error: bool,
     /// The requests that a running majority has failed long after the promised failover.
     pub(super) failed_late: u64,
     /// The acknowledged messages that a bug has taken from queues.
@@ -61,6 +63,13 @@ impl Facts {
     fn verdicts_without_stall(&self, world: &World) -> BTreeSet<Verdict> {
         if world.subject == Subject::Queues {
             return self.verdicts_of_queues(world);
+        }
+        // A page with the status 200 is a success unless the file says otherwise, and no response has shown a better one.
+        if world.subject == Subject::Load
+            && self.began_with_error
+            && world.dialect.has_only_suspects()
+        {
+            return [Pass, Inconclusive].into();
         }
         let red = match world.bug {
             // These keep the evidence from Trellis.
