@@ -1,6 +1,6 @@
 //! Finds the few phrases that can match a step, so that the others cost nothing.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Further words would only make the trie deeper.
 const WORDS_MAX: usize = 32;
@@ -9,7 +9,8 @@ const WORDS_MAX: usize = 32;
 #[derive(Debug, Default)]
 pub(crate) struct Trie {
     phrases: Vec<usize>,
-    next: HashMap<String, Self>,
+    /// Most nodes have a few, which are quicker to compare with a word than to hash it.
+    next: BTreeMap<String, Self>,
 }
 
 impl Trie {
@@ -24,9 +25,13 @@ impl Trie {
 
     pub(crate) fn candidates(&self, text: &str) -> BTreeSet<usize> {
         let mut nodes = vec![self];
-        for word in text.split(' ').collect::<BTreeSet<_>>() {
-            let further: Vec<_> = nodes.iter().filter_map(|it| it.next.get(word)).collect();
-            nodes.extend(further);
+        let mut words: Vec<&str> = text.split(' ').collect();
+        words.sort_unstable();
+        words.dedup();
+        for word in words {
+            for index in 0..nodes.len() {
+                nodes.extend(nodes[index].next.get(word));
+            }
         }
         nodes.iter().flat_map(|it| &it.phrases).copied().collect()
     }

@@ -2,6 +2,7 @@
 
 use std::{
     cell::LazyCell,
+    collections::HashMap,
     panic::AssertUnwindSafe,
     sync::{Arc, LazyLock, OnceLock},
 };
@@ -13,6 +14,7 @@ use cucumber::{
     step::{Context, Location},
 };
 use futures::FutureExt as _;
+use parking_lot::Mutex;
 use regex::Regex;
 use trellis_sessions::{StepResult, error_of_panic};
 
@@ -21,6 +23,9 @@ use crate::phrase::{
     Composite, Declaration, Decompiler, Effect, EffectsFn, Meaning, StepArguments, StepEffects,
     Subject, Trie, arguments, as_expression, compile, groups, regex_of, required_words,
 };
+
+/// The number of texts whose definitions are remembered.
+const REMEMBERED_MAX: usize = 10_000;
 
 /// One step function.
 pub struct Definition {
@@ -75,6 +80,8 @@ pub struct Definitions {
     all: Vec<Definition>,
     /// The indexes in `all`.
     trie: Trie,
+    /// By the text of a step. The check, the reports and the run each ask for it, and many scenarios share it.
+    found: Mutex<HashMap<String, Found>>,
 }
 
 type StepFunction = cucumber::Step<TrellisWorld>;
@@ -139,7 +146,11 @@ impl Definitions {
         for (index, definition) in all.iter().enumerate() {
             trie.add(&definition.words, index);
         }
-        Self { all, trie }
+        Self {
+            all,
+            trie,
+            found: Mutex::default(),
+        }
     }
 
     fn matching(&self, text: &str) -> Vec<&Definition> {
@@ -155,6 +166,19 @@ impl Definitions {
 
     /// Finds the definitions that match `text`. Those of the program come before shipped ones, so that a new phrase of a release breaks no program.
     pub fn find(&'static self, text: &str) -> Found {
+        if let Some(found) = self.found.lock().get(text) {
+            return found.clone();
+        }
+        let found = self.search(text);
+        let mut all = self.found.lock();
+        if all.len() >= REMEMBERED_MAX {
+            all.clear();
+        }
+        all.insert(text.to_owned(), found.clone());
+        found
+    }
+
+    fn search(&'static self, text: &str) -> Found {
         let mut matching = self.matching(text);
         if !matching.iter().all(|it| it.is_shipped()) {
             matching.retain(|it| !it.is_shipped());
