@@ -15,12 +15,12 @@ pub(crate) fn document(results: &RunResults) -> String {
         .iter()
         .map(|it| feature(results, it))
         .collect();
-    features.to_string()
+    serde_json::to_string(&features).expect("all keys are strings")
 }
 
 fn feature(results: &RunResults, feature: &FeatureResult) -> Value {
     let selected = &feature.selected;
-    json!({
+    let mut value = json!({
         "uri": selected.file,
         "id": selected.file,
         "keyword": selected.keyword,
@@ -28,8 +28,11 @@ fn feature(results: &RunResults, feature: &FeatureResult) -> Value {
         "description": selected.description,
         "line": selected.line,
         "tags": tags(&selected.tags, selected.line),
-        "elements": feature.scenarios.iter().map(|it| element(results, it)).collect::<Value>(),
-    })
+    });
+    // The macro would copy these.
+    let elements = feature.scenarios.iter().map(|it| element(results, it));
+    value["elements"] = elements.collect();
+    value
 }
 
 fn element(results: &RunResults, scenario: &ScenarioResult) -> Value {
@@ -65,9 +68,9 @@ fn element(results: &RunResults, scenario: &ScenarioResult) -> Value {
         "line": selected.line,
         "tags": tags(&selected.tags, selected.line),
         "before": before.chain(hooks(Hook::Before)).collect::<Value>(),
-        "steps": steps.collect::<Value>(),
         "after": hooks(Hook::After).chain(whole).collect::<Value>(),
     });
+    element["steps"] = steps.collect();
     if let Some(kind) = last.and_then(|it| it.kind) {
         element["kind"] = json!(kind);
     }

@@ -79,8 +79,9 @@ struct Envelopes(String);
 
 impl Envelopes {
     fn add(&mut self, kind: &str, message: Value) {
-        self.0
-            .extend(["{\"", kind, "\":", &message.to_string(), "}\n"]);
+        // `Display` would pass each token through a formatter.
+        let message = serde_json::to_string(&message).expect("all keys are strings");
+        self.0.extend(["{\"", kind, "\":", &message, "}\n"]);
     }
 }
 

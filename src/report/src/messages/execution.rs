@@ -68,12 +68,11 @@ impl TestCase<'_> {
         });
         let cleanup = hook(self.pickle.steps.len() + 1, CLEANUP);
         let steps = [hook(0, SET_UP)].into_iter().chain(steps).chain([cleanup]);
-        json!({
-            "id": self.id(),
-            "pickleId": self.pickle.id,
-            "testRunStartedId": RUN,
-            "testSteps": steps.collect::<Value>(),
-        })
+        let mut message =
+            json!({ "id": self.id(), "pickleId": self.pickle.id, "testRunStartedId": RUN });
+        // The macro would copy these.
+        message["testSteps"] = steps.collect();
+        message
     }
 
     /// Adds its attempts. Tools show the last one as its result, so of repetitions only the deciding one is added.

@@ -147,12 +147,15 @@ fn windows(spans: Vec<Span>, gap_us: u64) -> Vec<Span> {
     // The events of a load that keeps running are a little more or less than a second apart.
     let pause_us = gap_us.max(WINDOW_US * 3 / 2);
     let mut windows = Vec::new();
+    let mut last_end_us = 0;
     for mut span in spans {
         let end_us = span.from_us;
         let is_last = span
             .to_us
             .is_none_or(|next_us| next_us.saturating_sub(end_us) > pause_us);
-        span.from_us = end_us.saturating_sub(WINDOW_US);
+        // The last one of a load is shorter.
+        span.from_us = end_us.saturating_sub(WINDOW_US).max(last_end_us);
+        last_end_us = end_us;
         if let Some(fields) = span.value.as_object_mut() {
             fields.remove("attempt_us");
             // A second without answers has no latency.
