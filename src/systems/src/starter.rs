@@ -6,11 +6,36 @@ pub(crate) const COMETBFT: &str = include_str!("../apps/cometbft.toml");
 pub(crate) const ETHEREUM: &str = include_str!("../apps/ethereum.toml");
 pub(crate) const SUBSTRATE: &str = include_str!("../apps/substrate.toml");
 
+/// `trellis test` does not run these features, since one needs a cluster of `trellis up`, and the other a relayer.
+/// The file of the relayer stays out of `apps`, where a second application would leave the project without a default.
+const COSMOS_FILES: &[(&str, &str)] = &[
+    (
+        "manual/cosmos.feature",
+        include_str!("../features/cosmos-manual.feature"),
+    ),
+    (
+        "apps/cosmos-left.toml",
+        include_str!("../apps/cosmos-left.toml"),
+    ),
+    (
+        "apps/cosmos-right.toml",
+        include_str!("../apps/cosmos-right.toml"),
+    ),
+    (
+        "ibc/cosmos-relayer.toml",
+        include_str!("../apps/cosmos-relayer.toml"),
+    ),
+    (
+        "ibc/cosmos.feature",
+        include_str!("../features/cosmos-ibc.feature"),
+    ),
+];
+
 /// Each with the program and the name of the application, either of which selects it.
 const STARTERS: &[Starter] = &[
     Starter::new("cometbft", "cometbft", COMETBFT),
     Starter {
-        manual_feature: Some(include_str!("../features/cosmos-manual.feature")),
+        further_files: COSMOS_FILES,
         ..Starter::new("injectived", "cosmos", include_str!("../apps/cosmos.toml"))
             .with_feature(include_str!("../features/cosmos.feature"))
     },
@@ -76,7 +101,7 @@ pub struct Starter {
     /// The tables that it needs in `trellis.toml`.
     pub settings: &'static str,
     feature: Option<&'static str>,
-    manual_feature: Option<&'static str>,
+    further_files: &'static [(&'static str, &'static str)],
 }
 
 impl Starter {
@@ -92,14 +117,23 @@ impl Starter {
         Some(self.renamed(self.feature?, name))
     }
 
-    /// The same for a feature that needs a cluster of `trellis up`, and so is kept apart from the others.
-    pub fn manual_feature(&self, name: &str) -> Option<String> {
-        let feature = self.renamed(self.manual_feature?, name);
-        Some(feature.replace(&format!("up {}", self.name), &format!("up {name}")))
+    /// The path and the text of each further file, for an application called `name`.
+    pub fn further_files(&self, name: &str) -> Vec<(String, String)> {
+        let files = self.further_files.iter();
+        files
+            .map(|(path, text)| (path.replace(self.name, name), self.renamed(text, name)))
+            .collect()
     }
 
-    fn renamed(&self, feature: &str, name: &str) -> String {
-        feature.replace(&format!("\"{}\"", self.name), &format!("\"{name}\""))
+    /// Replaces the name only where it refers to an application, since it may also be an ordinary word.
+    fn renamed(&self, text: &str, name: &str) -> String {
+        let prefixes = ["application is \"", "extends = \"", "apps/", "trellis up "];
+        prefixes.iter().fold(text.to_owned(), |text, prefix| {
+            text.replace(
+                &format!("{prefix}{}", self.name),
+                &format!("{prefix}{name}"),
+            )
+        })
     }
 
     const fn new(program: &'static str, name: &'static str, file: &'static str) -> Self {
@@ -110,7 +144,7 @@ impl Starter {
             is_complete: true,
             settings: "",
             feature: None,
-            manual_feature: None,
+            further_files: &[],
         }
     }
 

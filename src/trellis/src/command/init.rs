@@ -124,8 +124,13 @@ fn project(program: &str, known: Option<&Starter>, name: &str) -> Project {
             first.unwrap_or_else(|| feature(name)),
         ),
     ];
-    let manual = known.and_then(|known| known.manual_feature(name));
-    files.extend(manual.map(|text| (format!("manual/{name}.feature"), text)));
+    for (path, text) in known.map(|it| it.further_files(name)).unwrap_or_default() {
+        if Path::new(&path).extension().is_some_and(|it| it == "toml") {
+            files.push((path, with_schema(&text)));
+        } else {
+            files.push((path, text));
+        }
+    }
     Project {
         files,
         run_settings: String::new(),
@@ -136,11 +141,12 @@ fn project(program: &str, known: Option<&Starter>, name: &str) -> Project {
 
 /// The path of an application file, and its `text` with a link to the schema.
 fn application_file(name: &str, text: &str) -> (String, String) {
-    let schema = FileKind::Application.path();
-    (
-        format!("apps/{name}.toml"),
-        format!("#:schema ../{schema}\n{text}"),
-    )
+    (format!("apps/{name}.toml"), with_schema(text))
+}
+
+/// The `text` of an application file in a folder of the project, with a link to the schema.
+fn with_schema(text: &str) -> String {
+    format!("#:schema ../{}\n{text}", FileKind::Application.path())
 }
 
 /// An application file with comments, for an unknown program.

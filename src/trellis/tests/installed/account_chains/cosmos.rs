@@ -36,6 +36,44 @@ fn the_first_features_pass() {
 }
 
 #[test]
+fn each_transfer_arrives_once_through_a_relayer() {
+    if !has(&["hermes", "version"], ".ci/install FOLDER servers") {
+        return;
+    }
+    let Some((trellis, _turn)) = project() else {
+        return;
+    };
+    trellis
+        .call(&["test", "ibc", "--apps", "ibc"])
+        .assert(0, &["3 passed, 0 failed, 0 skipped"]);
+    trellis.assert_clean();
+}
+
+#[test]
+fn the_files_of_the_relayer_follow_the_name_and_leave_the_default_application() {
+    let trellis = trellis();
+    trellis.ok(&["init", "cosmos", "--name", "mine"]);
+    // The check only looks for the programs.
+    for (path, program) in [
+        ("apps/mine.toml", "\"injectived\""),
+        ("ibc/mine-relayer.toml", "\"hermes\""),
+    ] {
+        let file = fs::read_to_string(trellis.path(path)).unwrap();
+        trellis.write(path, &file.replace(program, "\"sh\""));
+    }
+    trellis.write(
+        "my.feature",
+        "Feature: F\nScenario: S\nGiven a cluster of 1 node\nWhen I send transfer to NODE_1",
+    );
+    trellis.ok(&["test", "my.feature", "--dry-run"]);
+    if has_namespaces() {
+        trellis
+            .call(&["test", "ibc", "--apps", "ibc", "--dry-run"])
+            .assert(0, &["checked 3 scenarios"]);
+    }
+}
+
+#[test]
 fn a_transaction_that_fails_in_its_block_does_not_succeed() {
     let Some((trellis, _turn)) = project() else {
         return;
