@@ -19,13 +19,13 @@ use trellis_domain::NodeName;
 pub(crate) use entry::{Entry, Pace};
 pub(crate) use lag::{REMEDY, missed_rate};
 pub use summary::RequestSummary;
-pub(crate) use summary::micros;
+pub(crate) use summary::{Recent, micros};
 pub(crate) use tally::Tally;
 
 use crate::share::Share;
 use lag::{Lag, Mark, Timing};
 use parking_lot::Mutex;
-use summary::{LATENCY_MAX, Lateness, Measured, Recent};
+use summary::{LATENCY_MAX, Lateness, Measured};
 use tally::{NodeTally, Outcome};
 
 /// How long a node may take to answer.
@@ -267,10 +267,12 @@ impl Latencies {
         // In whole seconds, so that the windows do not drift.
         let seconds = state.recorded.elapsed().as_secs();
         state.recorded += Duration::from_secs(seconds);
-        Some(Recent {
-            summary: std::mem::replace(&mut state.recent, Measured::new()).summary(),
-            lateness: std::mem::take(&mut state.recent_lateness),
-        })
+        Some(state.take_recent())
+    }
+
+    /// The same at the end of a load, however short the time; none if there are no requests.
+    pub(crate) fn take_rest(&self) -> Option<Recent> {
+        Some(self.state.lock().take_recent()).filter(|it| *it != Recent::default())
     }
 
     /// The slowest answer of each node that has answered since the last call.
@@ -315,6 +317,13 @@ impl Latencies {
 }
 
 impl State {
+    fn take_recent(&mut self) -> Recent {
+        Recent {
+            summary: std::mem::replace(&mut self.recent, Measured::new()).summary(),
+            lateness: std::mem::take(&mut self.recent_lateness),
+        }
+    }
+
     /// Begins a new second, unless a running load records them. The rest of an earlier load would show up at the wrong time.
     fn begin_recording(&mut self) {
         if self.first_due.is_none() || self.recorded.elapsed() > RECORD_EVERY * 3 / 2 {

@@ -30,7 +30,9 @@ use super::{
     thread,
 };
 use crate::{
-    Context, NodeValues, Plan, StepError, StepResult, Workload, latency::micros, share::Share,
+    Context, NodeValues, Plan, StepError, StepResult, Workload,
+    latency::{Recent, micros},
+    share::Share,
 };
 
 /// How often the measurements are checked for a complete second.
@@ -265,10 +267,12 @@ impl Requests {
             context.cluster.timeline().now_us()
         };
         let attended = delivery.attend(context, recovery, attempt);
-        let (judged, stopped_us, _attending) = tokio::select! {
+        let ended = tokio::select! {
             never = assist(context, values, targets, &find_targets) => match never {},
-            ended = async { tokio::try_join!(sent.map(Result::flatten), stopped.map(Ok), attended.map(Ok)) } => ended?,
+            ended = async { tokio::try_join!(sent.map(Result::flatten), stopped.map(Ok), attended.map(Ok)) } => ended,
         };
+        record(context, context.latencies().take_rest());
+        let (judged, stopped_us, _attending) = ended?;
         if let Some(doubt) = any_client.misspelling_of_load(&request) {
             return Err(StepError::inconclusive(doubt));
         }
@@ -413,20 +417,21 @@ async fn assist(
     loop {
         tokio::select! {
             Ok(()) = inventory.changed() => drop(targets.send_replace(find_targets())),
-            _ = records.tick() => {
-                if let Some(recent) = context.latencies().take_recent() {
-                    let journal = context.cluster.journal();
-                    let slowest = context.latencies().take_slowest();
-                    let of_nodes = slowest.into_iter().map(|(node, latency)| {
-                        let value = serde_json::json!({ "slowest_us": crate::latency::micros(latency) });
-                        Fact::new("latency", Some(node.as_str()), value)
-                    });
-                    // With its time, a second that equals the one before it is recorded too.
-                    journal.observe_timed(|| of_nodes.chain([Fact::new("requests", None, recent)]).collect());
-                }
-            }
+            _ = records.tick() => record(context, context.latencies().take_recent()),
         }
     }
+}
+
+fn record(context: &Context, recent: Option<Recent>) {
+    let Some(recent) = recent else { return };
+    let slowest = context.latencies().take_slowest();
+    let of_nodes = slowest.into_iter().map(|(node, latency)| {
+        let value = serde_json::json!({ "slowest_us": micros(latency) });
+        Fact::new("latency", Some(node.as_str()), value)
+    });
+    let facts = of_nodes.chain([Fact::new("requests", None, recent)]);
+    // With its time, a second that equals the one before it is recorded too.
+    context.cluster.journal().observe_timed(|| facts.collect());
 }
 
 impl fmt::Display for Requests {

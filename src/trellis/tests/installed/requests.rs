@@ -115,6 +115,30 @@ fn load_varies_by_sequence_and_takes_a_body_and_a_status() {
 }
 
 #[test]
+fn the_event_log_has_every_request_of_a_load() {
+    let trellis = with_file(&format!(
+        "requests.note = 'run sh -c \"echo >>notes\"'\n{SLEEPER}"
+    ));
+    let steps = "When I keep sending note 10 times a second\nAnd the cluster runs for 1500 ms";
+    assert_steps(&trellis, &format!("{ONE}\n{steps}"), 0, &[]);
+    let events = std::fs::read_to_string(trellis.path("target/trellis/latest/events.ndjson"));
+    let events = events.unwrap();
+    let seconds = events
+        .lines()
+        .filter(|it| it.contains(r#""kind":"requests""#));
+    let answered = |line| {
+        serde_json::from_str::<serde_json::Value>(line).unwrap()["value"]["answered"].as_u64()
+    };
+    let sent = std::fs::read_to_string(trellis.path("notes"))
+        .unwrap()
+        .len();
+    assert_eq!(
+        seconds.map(answered).sum::<Option<u64>>(),
+        Some(sent as u64)
+    );
+}
+
+#[test]
 fn commands_of_a_load_do_not_pile_up_on_a_node() {
     // The second of two commands that overlap fails.
     let request =
