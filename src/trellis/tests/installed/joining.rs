@@ -79,7 +79,12 @@ fn participants_of_two_programs_converge_finalize_and_sync() {
         Then all nodes have at least 5 blocks and converged to within 2 blocks in 60 seconds
         And all nodes share the same LIB at or above height 2 in 60 seconds
         And I wait for all nodes to be synced to the chain in";
-    assert_steps(&trellis, &format!("{peers}\n{joins}\n{claims} 60 seconds"), 0, &[]);
+    assert_steps(
+        &trellis,
+        &format!("{peers}\n{joins}\n{claims} 60 seconds"),
+        0,
+        &[],
+    );
     let alone = format!("{peers}\n{claims} 5 seconds");
     assert_steps(&trellis, &alone, 1, &["at And I wait for all nodes"]);
     trellis.ok(&["down"]);
