@@ -157,7 +157,11 @@ impl StubRequest {
             let whole = json::parse_json(&text).ok();
             whole.and_then(|it| condition.value.find(&it))
         };
-        condition.holds(found.as_ref())
+        // Parameters and the fields of a form have no type.
+        condition.test(found.as_ref()).unwrap_or_else(|_| {
+            let typed = found.and_then(|it| json::parse_json(it.as_str()?).ok());
+            typed.is_some_and(|it| condition.holds(Some(&it)))
+        })
     }
 
     /// Reads it.

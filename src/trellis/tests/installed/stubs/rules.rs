@@ -33,6 +33,8 @@ fn a_rule_can_depend_on_the_body_or_a_header() {
         &call(r#"{"name": "a b"}"#, 201),
         &call(r#"{"ids": [1, 7]}"#, 202),
         &call("{}", 203),
+        "And NODE_1 responds to GET /a having /query/page = 2 with 204
+        And I send GET /a?page=2 to NODE_1, expecting 204\n",
         &call(r#"{"name": "a", "ids": [1]}"#, 200),
     ];
     assert_on_stub(&steps.concat(), 0, &["1 passed"]);
