@@ -28,6 +28,7 @@ pub use node::{
         call::{Call, Ending},
         response::{Part, Response, Section, collected::Items, searched_in_body},
         shown::Sent,
+        stream::undeclared::Reuse,
     },
     driver::renew_drivers,
     evidence::{RequestEvidence, ShellCommand},

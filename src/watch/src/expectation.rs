@@ -115,7 +115,7 @@ impl Expectation {
         let open = self.streams.lock().remove(node);
         let mut followed = match open {
             Some(open) => open,
-            None => Followed::new(client, reading, self.reads_body(&reading.request))?,
+            None => Followed::new(client, reading, self.reuse(&reading.request))?,
         };
         let call = followed.call.clone();
         let begun = Instant::now();

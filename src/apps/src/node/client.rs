@@ -13,7 +13,7 @@ mod repeated;
 pub(crate) mod response;
 pub(crate) mod shown;
 mod socket;
-mod stream;
+pub(crate) mod stream;
 #[cfg(test)]
 mod tests;
 mod varying;

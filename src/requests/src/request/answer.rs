@@ -75,6 +75,8 @@ pub struct Received {
     pub is_undecoded: bool,
     /// If it is a stream, its messages. The text is their JSON list.
     pub events: Option<Arc<[Event]>>,
+    /// The first of those, if they are from before a restart of the node or from an earlier call, and steps had read them then.
+    pub outdated: Option<Arc<[Event]>>,
     /// The status with which the node has ended that stream. An error there leaves its messages readable.
     pub last_status: Option<i32>,
     /// Whether it has all of its body.
@@ -95,6 +97,8 @@ pub enum Extent {
     Ended(String),
     /// The messages of a stream whose node has been down since it was opened, or is paused.
     Interrupted,
+    /// The events of a new connection, beside one that an earlier step has opened in another way.
+    Second,
     /// No message of a command, which may not have reached its node.
     Unconnected,
 }
@@ -178,6 +182,7 @@ impl Received {
             problem: None,
             is_undecoded: false,
             events: None,
+            outdated: None,
             last_status: None,
             extent: Extent::Whole,
             is_declared_json: false,

@@ -19,8 +19,6 @@ pub const MESSAGE_BYTES_MAX: usize = 4 << 20;
 pub type Outgoing = (String, oneshot::Sender<Result<(), RequestError>>);
 /// The messages that steps write to a stream.
 pub type Input = mpsc::UnboundedReceiver<Outgoing>;
-/// The whole response of a stream, until a step has taken it.
-pub type Outcome = Arc<Mutex<Option<oneshot::Receiver<Result<Received, RequestError>>>>>;
 
 /// What a request has if it is a stream.
 #[derive(Debug, Clone, Default)]
@@ -34,8 +32,8 @@ pub struct Streaming {
 /// The streams of a scenario.
 #[derive(Default)]
 pub struct OpenStreams {
-    /// By their node and their rendered request, each with a guard, whose drop closes it.
-    pub open: Mutex<BTreeMap<String, (Stream, oneshot::Sender<()>)>>,
+    /// Each with a guard, whose drop closes it.
+    pub open: Mutex<BTreeMap<Key, (Stream, oneshot::Sender<()>)>>,
     /// Also those that a step has closed, the oldest first.
     pub all: Mutex<Vec<Stream>>,
 }
@@ -45,6 +43,8 @@ pub struct OpenStreams {
 pub struct Stream {
     /// Such as `ws /feed to NODE_1`.
     pub name: String,
+    /// Its identity.
+    pub key: Key,
     /// Whether another program is its client.
     pub is_command: bool,
     /// The credentials and cookies with which it was opened.
@@ -57,8 +57,28 @@ pub struct Stream {
     pub end: watch::Receiver<Option<String>>,
     /// Takes each message to write, and confirms it.
     pub input: mpsc::UnboundedSender<Outgoing>,
-    /// Empty if its request is declared as a stream.
-    pub outcome: Outcome,
+    /// What its steps have had of it.
+    pub progress: Arc<Mutex<Progress>>,
+}
+
+/// What tells streams apart.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Key {
+    /// The node and the rendered request, with the headers that its file gives it.
+    pub target: String,
+    /// The rendered body.
+    pub body: Option<String>,
+}
+
+/// What the steps have had of a stream.
+#[derive(Default)]
+pub struct Progress {
+    /// The number of messages that they had read before its node started again.
+    pub read: usize,
+    /// Whether one has read it after its end.
+    pub has_seen_end: bool,
+    /// For a request that is not declared as a stream: its whole response, from its end until a step takes it.
+    pub outcome: Option<Result<Received, RequestError>>,
 }
 
 impl Request {
@@ -113,17 +133,18 @@ impl Request {
 
 /// The JSON list of `messages`. Server-sent events are objects, since they have a type and an id.
 pub(crate) fn list_of(messages: &[Event], are_events: bool) -> String {
-    let quoted = |text: Option<&str>| serde_json::Value::from(text).to_string();
+    let quoted = |text: &str| serde_json::Value::from(text).to_string();
+    let typed = |text: &str| match json::check_syntax(text) {
+        Ok(()) => text.to_owned(),
+        Err(_) => quoted(text),
+    };
     let items = messages.iter().filter(|it| !it.is_comment).map(|message| {
-        let data = match json::check_syntax(&message.data) {
-            Ok(()) => message.data.to_string(),
-            Err(_) => quoted(Some(&message.data)),
-        };
+        let data = typed(&message.data);
         if !are_events {
             return data;
         }
-        let kind = quoted(message.kind.as_deref().or(Some("message")));
-        let id = quoted(message.id.as_deref());
+        let kind = quoted(message.kind.as_deref().unwrap_or("message"));
+        let id = message.id.as_deref().map_or("null".to_owned(), typed);
         format!(r#"{{"event":{kind},"id":{id},"data":{data}}}"#)
     });
     format!("[{}]", readable::joined(items, ","))

@@ -117,6 +117,28 @@ fn a_stream_has_the_status_with_which_its_node_ends_it() {
 }
 
 #[test]
+fn a_call_that_a_wait_has_read_to_its_end_is_not_taken_for_a_new_one() {
+    let wait = "WEB answers grpc test.Echo/List with OK within 30 seconds";
+    let again = "I send grpc test.Echo/List to WEB, expecting OK";
+    for claim in [
+        "the answer has `length` >= 1",
+        "the answer has `length` = 99",
+    ] {
+        check(
+            &[wait, again, claim],
+            1,
+            &["at * the answer has", INCONCLUSIVE],
+        );
+    }
+    let close = "I close grpc test.Echo/List to WEB";
+    check(
+        &[wait, close, again, "the answer has `length` >= 1"],
+        0,
+        PASSED,
+    );
+}
+
+#[test]
 fn only_a_status_of_the_node_is_an_answer() {
     let fail = "I send grpc test.Echo/Fail to WEB";
     for steps in [

@@ -140,6 +140,27 @@ fn the_body_of_a_websocket_is_sent_once_and_a_response_can_be_a_stream() {
 }
 
 #[test]
+fn a_step_that_expects_a_close_code_waits_for_it() {
+    let bye = "I send ws /echo to WEB, expecting 4401:\n\"\"\"\nbye\n\"\"\"";
+    check(&[bye, "the answer has /0 = bye"], 0, &["1 passed"]);
+    let other = bye.replace("4401", "4403");
+    check(&[&other], 1, &["4401", VIOLATION]);
+}
+
+#[test]
+fn later_steps_need_not_repeat_the_body_of_a_stream() {
+    let file = format!("{FILE}chat = {{ request = 'POST /lines', stream = true }}");
+    let steps = [
+        "SEND chat: hello",
+        "I close chat to WEB",
+        "SEND chat: again",
+        "WEB answers chat with /0/id = 7 within 30 seconds",
+        "I close chat to WEB",
+    ];
+    check_with(&file, &steps, 0, &["1 passed"]);
+}
+
+#[test]
 fn a_failure_shows_the_last_messages() {
     let seen = "WEB answers ws /echo with / containing parcel within 30 seconds";
     for claim in [
@@ -316,7 +337,24 @@ fn a_client_that_outlives_its_node_proves_only_what_has_arrived() {
         );
         assert_steps(&trellis, &steps, code, parts);
     };
-    check("restart", hello, 0, &["1 passed"]);
+    check(
+        "kill",
+        "I close feed to NODE_1\nAnd the answer contains \"hello\"",
+        0,
+        &["1 passed"],
+    );
+    check(
+        "restart",
+        "I close feed to NODE_1\nAnd the answer has `length` = 1",
+        0,
+        &["1 passed"],
+    );
+    check(
+        "restart",
+        hello,
+        1,
+        &["an earlier step has read", INCONCLUSIVE],
+    );
     let closed = "I close feed to NODE_1\nAnd the answer does not contain \"bye\"";
     for (fault, claim) in [
         (

@@ -156,7 +156,7 @@ const GREETED: &str = r#"Then WEB answers GET /events with / containing "hello" 
 
 #[test]
 fn events_stay_open_from_step_to_step_without_a_declaration() {
-    const PAID: &str = "event: paid\ndata: {\"id\": 7}\n\n";
+    const PAID: &str = "id: 1\nevent: paid\ndata: {\"id\": 7}\n\n";
     for first in [
         GREETED,
         "Then WEB answers GET /events with 200 within 30 seconds",
@@ -178,20 +178,27 @@ fn events_stay_open_from_step_to_step_without_a_declaration() {
         Then for 30 seconds, WEB answers GET /events with `all(.event != "paid")`"#
     );
     check_feed(PAID, &absence, 1, &["kind: violation"]);
-    let other_user = format!(
-        r#"{GREETED}
+    let in_background = r#"When I begin sending GET /events to WEB
+        Then WEB answers GET /events with / containing "hello" within 30 seconds
         When I send POST /order to WEB
-        And requests carry these headers:
-          | header | value |
-          | x-user | bob   |
-        Then WEB answers GET /events with / containing "paid" within 1 second"#
-    );
-    check_feed(
-        PAID,
-        &other_user,
-        1,
-        &["at Then WEB", "\"paid\"", "kind: violation"],
-    );
+        Then for 30 seconds, WEB answers GET /events with `all(.id != 1)`
+        And the answer arrives within 1 second"#;
+    check_feed(PAID, in_background, 1, &["at Then for", "kind: violation"]);
+    for claim in [
+        r#"WEB answers GET /events with / containing "paid" within 1 second"#,
+        r#"for 1 second, WEB answers GET /events with `all(.event != "paid")`"#,
+    ] {
+        let other_user = format!(
+            "{GREETED}
+            When I send POST /order to WEB
+            And requests carry these headers:
+              | header | value |
+              | x-user | bob   |
+            Then {claim}"
+        );
+        let failure = ["this is a new connection", "kind: inconclusive"];
+        check_feed(PAID, &other_user, 1, &failure);
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The streams of events that a wait follows from poll to poll.
 
 use node_http::BodyError;
-use trellis_apps::{Call, Ending, NodeClient, Response, Section, searched_in_body};
+use trellis_apps::{Call, Ending, NodeClient, Response, Reuse, Section, searched_in_body};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_requests::{Answer, Request, RequestError, shortened};
@@ -24,7 +24,7 @@ impl Followed {
     pub(super) fn new(
         client: &NodeClient,
         reading: &Reading,
-        reads_body: bool,
+        reuse: Reuse,
     ) -> Result<Self, Problem> {
         let Reading {
             request,
@@ -33,8 +33,7 @@ impl Followed {
             ..
         } = reading;
         let (call, ending) =
-            Call::following(client, request, variables, *answer_within, reads_body)
-                .map_err(problem)?;
+            Call::following(client, request, variables, *answer_within, reuse).map_err(problem)?;
         Ok(Self {
             call,
             ending,
@@ -159,7 +158,15 @@ impl Expectation {
         outcome
     }
 
-    pub(super) fn reads_body(&self, request: &Request) -> bool {
+    pub(super) fn reuse(&self, request: &Request) -> Reuse {
+        match (self.reads_body(request), self.is_lasting) {
+            (false, _) => Reuse::Never,
+            (true, false) => Reuse::Current,
+            (true, true) => Reuse::Any,
+        }
+    }
+
+    fn reads_body(&self, request: &Request) -> bool {
         match &self.condition {
             Some(condition) => Section::of(&condition.value) == Some(Section::Body),
             None => !self.is_about_status(request),

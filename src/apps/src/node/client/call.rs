@@ -18,11 +18,17 @@ use super::{
     command::Printed,
     response::{Response, streamed::doubt_of},
     shown::Sent,
-    stream::{self, StreamUse, end_of, gap_of, undeclared},
+    stream::{
+        self, StreamUse, end_of, gap_of, has_restarted,
+        undeclared::{self, Earlier, Reuse},
+    },
 };
 
 /// The time limit of a request whose caller has the real one.
 const UNLIMITED: Duration = Duration::from_hours(24);
+
+/// The lowest close code of a WebSocket (RFC 6455, 7.4.2).
+const CLOSE_CODE_MIN: i32 = 1000;
 
 /// Sends a request when it is polled, and gives its response.
 pub type Ending = BoxFuture<'static, Result<Response, RequestError>>;
@@ -38,6 +44,8 @@ pub struct Call {
     stream: watch::Receiver<Option<EventStream>>,
     /// Set if its request is declared as a stream.
     shared: Option<Stream>,
+    /// Whether an earlier step has opened its stream in another way.
+    is_second: bool,
 }
 
 /// How a request is sent.
@@ -49,18 +57,7 @@ struct Manner {
     keeps_streams: bool,
     /// Whether its step waits for a response, and so does not ask for a new stream.
     is_wait: bool,
-    events: Events,
-}
-
-/// What a request that is not declared as a stream does with server-sent events.
-#[derive(Clone, Copy, PartialEq)]
-enum Events {
-    /// They end with its call.
-    Own,
-    /// They stay open for later steps.
-    Leaves,
-    /// If an earlier step has left them open, it reads those, and sends nothing.
-    Joins,
+    reuse: Reuse,
 }
 
 impl Call {
@@ -77,22 +74,18 @@ impl Call {
         Self::prepare(client, request, variables, Manner::plain(within))
     }
 
-    /// The same, but a stream is read for as long as it lasts. Unless the caller `reads_body`, it needs a new status and new headers.
+    /// The same, but a stream is read for as long as it lasts.
     pub fn following(
         client: &NodeClient,
         request: &Request,
         variables: &Variables,
         within: Duration,
-        reads_body: bool,
+        reuse: Reuse,
     ) -> Result<(Self, Ending), RequestError> {
         let manner = Manner {
             keeps_streams: true,
             is_wait: true,
-            events: if reads_body {
-                Events::Joins
-            } else {
-                Events::Leaves
-            },
+            reuse,
             ..Manner::plain(within)
         };
         Self::prepare(client, request, variables, manner)
@@ -111,7 +104,6 @@ impl Call {
             connections: departure.connections(),
             resend: Resend::Never,
             keeps_streams: request.is_stream(),
-            events: Events::Own,
             ..Manner::plain(UNLIMITED)
         };
         let (call, mut ending) =
@@ -144,8 +136,11 @@ impl Call {
             return Ok(None);
         };
         let call = Self::of_stream(client, request, sent, stream);
-        let response = call.cut_off().await.transpose()?;
-        Ok(response.map(|it| (call, it)))
+        let mut received = call.events(Extent::Whole, |all| all).expect("it has begun");
+        // This step asks for the past.
+        received.outdated = None;
+        let response = call.read(received, DONE_WITHIN).await?;
+        Ok(Some((call, response)))
     }
 
     /// Why the stream of `request` may lack messages. `None` also if no step has opened one.
@@ -238,10 +233,11 @@ impl Call {
         }
         let (rendered, sent) = client.render_and_show(own, variables)?;
         let listener = manner.connections.listener.insert(Listener::default());
-        let open = own.open.upgrade();
-        let open = open.filter(|_| manner.events == Events::Joins);
-        let joined = open.and_then(|it| undeclared::find(&it, client, &rendered));
-        let stream = (joined.as_ref()).map_or_else(|| listener.stream(), |it| it.messages.clone());
+        let earlier = undeclared::earlier(client, own, &rendered, manner.reuse);
+        let stream = match &earlier {
+            Earlier::Same(stream) => stream.messages.clone(),
+            Earlier::None | Earlier::Other => listener.stream(),
+        };
         let rendered = Arc::new(rendered);
         let call = Self {
             client: NodeClient {
@@ -252,6 +248,7 @@ impl Call {
             request: Arc::new(request.clone()),
             stream,
             shared: None,
+            is_second: matches!(earlier, Earlier::Other),
         };
         let own = call.clone();
         let ending = async move {
@@ -261,7 +258,7 @@ impl Call {
             });
             let within = manner.within;
             let received = own
-                .receive(&rendered, manner, joined)
+                .receive(&rendered, manner, earlier)
                 .await
                 .inspect_err(|_| {
                     client.with_evidence(|it| it.unanswered = Some(client.name_of(&own.request)));
@@ -289,6 +286,7 @@ impl Call {
             request: Arc::new(request.clone()),
             stream: stream.messages.clone(),
             shared: Some(stream),
+            is_second: false,
         }
     }
 
@@ -304,7 +302,13 @@ impl Call {
         if let Some(refusal) = usage.run(&self.client, own, within).await? {
             return self.read(refusal, manner.within).await;
         }
-        if self.is_grpc() && own.expected.is_some() {
+        let awaits_end = match own.protocol {
+            Protocol::Grpc => own.expected.is_some(),
+            Protocol::Socket => !manner.is_wait && own.expected >= Some(CLOSE_CODE_MIN),
+            Protocol::Plain => false,
+        };
+        let is_of_earlier_start = had_ended && has_restarted(&self.client, &stream);
+        if awaits_end && (manner.is_wait || !is_of_earlier_start) {
             return self.await_status(&stream, within, !manner.is_wait).await;
         }
         if manner.keeps_streams || had_ended {
@@ -313,18 +317,25 @@ impl Call {
         self.so_far().await
     }
 
-    /// The whole response of a gRPC call that is expected to end. If it `is_over` then, the next step begins a new one.
+    /// The whole response of a stream that is expected to end. If it `is_over` then, the next step begins a new one.
     async fn await_status(
         &self,
         stream: &Stream,
         within: Duration,
         is_over: bool,
     ) -> Result<Response, RequestError> {
+        let is_known = is_over && stream.progress.lock().has_seen_end;
         let end = timeout(within, end_of(stream)).await;
         let end = end.map_err(|_| RequestError::TimedOut(within))?;
         let mut received = self.events(Extent::Whole, |all| all).expect("it has begun");
         let status = received.last_status.ok_or(end)?;
-        received.extent = Extent::Whole;
+        if is_known {
+            // The step may mean a new call, so only the status is certain.
+            received.outdated = received.events.clone();
+            received.extent = Extent::Ended("an earlier step has read all of it".to_owned());
+        } else {
+            received.extent = Extent::Whole;
+        }
         received.answer.status = status;
         received.answer.is_success = status == 0;
         let open = self.client.own(&self.request)?.open.upgrade();
@@ -336,12 +347,12 @@ impl Call {
         self.read(received, within).await
     }
 
-    /// The response, or the stream that it has `joined`.
+    /// The response, or the stream of an `earlier` step.
     async fn receive(
         &self,
         rendered: &Arc<Rendered>,
         manner: Manner,
-        joined: Option<Stream>,
+        earlier: Earlier,
     ) -> Result<Received, RequestError> {
         let own = self.client.own(&self.request)?;
         let send = |request: Request, within| {
@@ -360,7 +371,7 @@ impl Call {
             return send(own.clone(), manner.within).await;
         }
         let mut whole = pin!(async {
-            if let Some(stream) = joined {
+            if let Earlier::Same(stream) = earlier {
                 return undeclared::rest_of(&stream).await;
             }
             let mut whole = send(own.clone().without_limit(), UNLIMITED).boxed();
@@ -369,14 +380,13 @@ impl Call {
                 received = &mut whole => return received,
                 status = self.stream_begins() => status,
             };
-            let stays = manner.events != Events::Own && matches!(status, 200..300);
-            let Some(open) = own.open.upgrade().filter(|_| stays) else {
+            if !matches!(status, 200..300) {
                 return whole.await;
-            };
+            }
             let label = &self.sent.label;
             undeclared::keep(
-                open,
                 &self.client,
+                own,
                 rendered,
                 label,
                 self.stream.clone(),
@@ -402,9 +412,19 @@ impl Call {
     ) -> Option<Received> {
         // Before the messages, so that none is missing from a stream that has ended.
         let gap = self.shared.as_ref().and_then(|it| gap_of(&self.client, it));
+        let mut outdated = None;
         let (status, headers, events, is_empty, last_word) = {
             let stream = self.stream.borrow();
             let stream = stream.as_ref()?;
+            if let Some(shared) = &self.shared {
+                let mut progress = shared.progress.lock();
+                if has_restarted(&self.client, shared) {
+                    outdated = Some(stream.events[..progress.read].into());
+                } else {
+                    progress.read = stream.events.len();
+                    progress.has_seen_end = matches!(gap, Some(Extent::Ended(_)));
+                }
+            }
             let events = select(&stream.events).into();
             (
                 stream.status,
@@ -429,8 +449,10 @@ impl Call {
             (received.answer.status, received.http_status) = (0, None);
         }
         received.last_status = last_status;
+        received.outdated = outdated;
         received.extent = match gap {
             Some(gap) => gap,
+            None if self.is_second => Extent::Second,
             None if is_empty && self.is_command() => Extent::Unconnected,
             None => extent,
         };
@@ -453,7 +475,7 @@ impl Manner {
             within,
             keeps_streams: false,
             is_wait: false,
-            events: Events::Leaves,
+            reuse: Reuse::Never,
         }
     }
 }

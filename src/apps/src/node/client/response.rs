@@ -324,12 +324,10 @@ impl Response {
             part.doubt = part.doubt.or(doubt_of_encoding(&condition.to_string()));
         }
         if Section::of(&condition.value) == Some(Section::Body)
-            && self.received.extent != Extent::Whole
-            && self.searched_in_events(condition).is_none()
-            && condition.holds(part.value.as_ref())
-            && self.holds_without_messages(condition).await
+            && self.is_list()
+            && self.meets(condition, part.value.as_ref())
         {
-            part.doubt = self.doubt_of_rest();
+            part.doubt = self.doubt_of_messages(condition).await.or(part.doubt);
         }
         if matches!(
             Section::of(&condition.value),

@@ -2,7 +2,7 @@
 
 mod connection;
 mod method;
-pub(super) mod undeclared;
+pub(crate) mod undeclared;
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,7 +13,7 @@ use trellis_clock::timeout;
 use trellis_domain::NodeState;
 use trellis_requests::{
     Extent, Protocol, Received, Request, RequestError, Variables,
-    streams::{Input, OpenStreams, Stream},
+    streams::{Input, Key, OpenStreams, Stream},
 };
 
 use self::connection::Opening;
@@ -21,7 +21,6 @@ use super::{NodeClient, Rendered, shown::Sent};
 
 pub(super) struct StreamUse {
     pub(super) stream: Stream,
-    key: String,
     open: Arc<OpenStreams>,
     /// Set unless an earlier use has opened it.
     first: Option<Box<FirstUse>>,
@@ -53,19 +52,14 @@ impl StreamUse {
                 client.render_and_show(&own.clone().with_body(text), variables)?;
             (message, sent.body) = (rendered.body(), shown.body);
         }
-        let (target, user) = match &rendered {
-            Rendered::Http(http) => {
-                let header = |name: &str| Some(http.headers().get(name)?.as_bytes().to_vec());
-                let own: Vec<_> = streaming.own_headers.iter().map(|it| header(it)).collect();
-                let user =
-                    [AUTHORIZATION, COOKIE].map(|it| header(it.as_str()).unwrap_or_default());
-                let target = format!("{} {} {own:?}", http.method(), http.url());
-                (target, user.to_vec())
-            }
-            Rendered::Command(line, _) | Rendered::Driver(line) => (line.clone(), Vec::new()),
+        let user = match &rendered {
+            Rendered::Http(http) => [AUTHORIZATION, COOKIE]
+                .map(|it| header_of(http, it.as_str()).unwrap_or_default())
+                .to_vec(),
+            Rendered::Command(..) | Rendered::Driver(_) => Vec::new(),
         };
-        let key = format!("{} {target} {:?}", client.node.name(), rendered.body());
-        let known = open.open.lock().get(&key).map(|(stream, _)| stream.clone());
+        let key = key_of(client, own, &rendered);
+        let known = find(&open, own, &key);
         let has_other_user = known.as_ref().is_some_and(|it| it.user != user);
         let mut first = None;
         let stream = known.unwrap_or_else(|| {
@@ -78,18 +72,18 @@ impl StreamUse {
             }));
             Stream {
                 name,
+                key,
                 is_command: own.port().is_none(),
                 user,
                 incarnation: client.node.incarnation,
                 messages: first.messages.subscribe(),
                 end: first.end.subscribe(),
                 input: sender,
-                outcome: Arc::default(),
+                progress: Arc::default(),
             }
         });
         let this = Self {
             stream,
-            key,
             open,
             first,
             has_other_user,
@@ -144,7 +138,7 @@ impl StreamUse {
             }
             let (guard, closed) = oneshot::channel();
             let open = (self.stream.clone(), guard);
-            self.open.open.lock().insert(self.key, open);
+            self.open.open.lock().insert(self.stream.key.clone(), open);
             self.open.all.lock().push(self.stream.clone());
             tokio::spawn(async move {
                 end.send_replace(connection.follow(&messages, input, closed).await);
@@ -175,15 +169,10 @@ pub(super) async fn close(
     client: &NodeClient,
     own: &Request,
 ) -> Result<Option<(Stream, Sent)>, RequestError> {
-    let (key, sent) = if own.stream.is_some() {
-        let (usage, sent) = StreamUse::new(client, own, &Variables::new())?;
-        (usage.key, sent)
-    } else {
-        let (rendered, sent) = client.render_and_show(own, &Variables::new())?;
-        (undeclared::key_of(client, &rendered), sent)
-    };
+    let (rendered, sent) = client.render_and_show(own, &Variables::new())?;
     let open = own.open.upgrade().ok_or(RequestError::NoStep)?;
-    let Some((stream, guard)) = open.open.lock().remove(&key) else {
+    let known = find(&open, own, &key_of(client, own, &rendered));
+    let Some((stream, guard)) = known.and_then(|it| open.open.lock().remove(&it.key)) else {
         return Ok(None);
     };
     drop(guard);
@@ -191,6 +180,40 @@ pub(super) async fn close(
     let mut end = stream.end.clone();
     while end.changed().await.is_ok() {}
     Ok(Some((stream, sent)))
+}
+
+fn key_of(client: &NodeClient, own: &Request, rendered: &Rendered) -> Key {
+    let target = match rendered {
+        Rendered::Http(http) => {
+            let names = own.stream.iter().flat_map(|it| &it.own_headers);
+            let headers: Vec<_> = names.map(|it| header_of(http, it)).collect();
+            format!("{} {} {headers:?}", http.method(), http.url())
+        }
+        Rendered::Command(line, _) | Rendered::Driver(line) => line.clone(),
+    };
+    Key {
+        target: format!("{} {target}", client.node.name()),
+        body: rendered.body(),
+    }
+}
+
+/// The open stream with this `key`. A step without a body means the last one to which a doc string has given one.
+fn find(streams: &OpenStreams, own: &Request, key: &Key) -> Option<Stream> {
+    let takes_any_body = own.stream.is_some() && !own.takes_messages() && key.body.is_none();
+    let open = streams.open.lock();
+    let all = streams.all.lock();
+    let keys = all.iter().rev().map(|it| &it.key);
+    let mut meant = keys.filter(|it| *it == key || takes_any_body && it.target == key.target);
+    meant.find_map(|it| Some(open.get(it)?.0.clone()))
+}
+
+fn header_of(http: &reqwest::Request, name: &str) -> Option<Vec<u8>> {
+    Some(http.headers().get(name)?.as_bytes().to_vec())
+}
+
+/// Whether the node of `stream` has started again since that was opened.
+pub(super) fn has_restarted(client: &NodeClient, stream: &Stream) -> bool {
+    client.node.incarnation != stream.incarnation
 }
 
 impl Rendered {

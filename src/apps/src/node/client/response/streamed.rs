@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use node_http::EventStream;
-use reqwest::{StatusCode, header::HeaderMap};
+use node_http::{Event, EventStream};
+use reqwest::StatusCode;
 use trellis_requests::{Condition, DONE_WITHIN, Extent, Protocol, Received, RequestError, streams};
 
 use super::{Response, searched_in_body};
@@ -11,6 +11,8 @@ use super::{Response, searched_in_body};
 const OPEN: &str = "the stream is still open, so more messages may follow; wait for one, or judge a period with `for 2 seconds, ..` or after `I close`";
 const UNCONNECTED: &str = "the command has printed no message, so it may not be connected, or may buffer its output; first wait for a message that shows its connection";
 const INTERRUPTED: &str = "its node is paused, or has been down since the stream was opened, so messages may be missing; close the stream, and open a new one";
+const SECOND: &str = "this is a new connection, since an earlier step has opened the stream with other headers or by its name; to keep one stream, or one for each user, name each request in the application file, with `stream = true`";
+const OUTDATED: &str = "that already held for the messages which an earlier step has read, before the end of the call or a restart of its node; to ask the node again, write `I close` first";
 const CUT_STREAM: &str = "the stream of events was cut off, so later events may be missing";
 
 impl Response {
@@ -56,7 +58,7 @@ impl Response {
     pub fn doubt_of_connection(&self) -> Option<String> {
         let has_gap = matches!(
             self.received.extent,
-            Extent::Unconnected | Extent::Interrupted
+            Extent::Unconnected | Extent::Interrupted | Extent::Second
         );
         self.doubt_of_rest().filter(|_| has_gap)
     }
@@ -66,15 +68,27 @@ impl Response {
         doubt_of(&self.received.extent)
     }
 
-    /// Whether `condition` also holds for a stream without a message, which makes it a claim of absence.
-    pub(super) async fn holds_without_messages(&self, condition: &Condition) -> bool {
-        let empty = Received::of_messages(StatusCode::OK, HeaderMap::new(), Arc::default());
-        let part = async {
-            let other = Self::read(&self.client, &self.request, empty, DONE_WITHIN).await?;
-            other.part(&condition.value).await
+    /// Why its messages do not prove `condition`, which they meet.
+    pub(super) async fn doubt_of_messages(&self, condition: &Condition) -> Option<String> {
+        // A condition that holds without any message is a claim of absence.
+        if self.received.extent != Extent::Whole
+            && self.searched_in_events(condition).is_none()
+            && self.would_meet(condition, Arc::default()).await
+        {
+            return self.doubt_of_rest();
+        }
+        let outdated = self.received.outdated.clone()?;
+        (self.would_meet(condition, outdated).await).then(|| OUTDATED.to_owned())
+    }
+
+    async fn would_meet(&self, condition: &Condition, messages: Arc<[Event]>) -> bool {
+        let headers = self.received.headers.clone();
+        let received = Received::of_messages(StatusCode::OK, headers, messages);
+        let Ok(other) = Self::read(&self.client, &self.request, received, DONE_WITHIN).await else {
+            return false;
         };
-        part.await
-            .is_ok_and(|it| condition.holds(it.value.as_ref()))
+        let part = other.part(&condition.value).await;
+        part.is_ok_and(|it| other.meets(condition, it.value.as_ref()))
     }
 }
 
@@ -86,6 +100,7 @@ pub(in crate::node::client) fn doubt_of(extent: &Extent) -> Option<String> {
         Extent::Ended(end) => Some(RequestError::StreamEnded(end.clone()).to_string()),
         Extent::Interrupted => Some(INTERRUPTED.to_owned()),
         Extent::Unconnected => Some(UNCONNECTED.to_owned()),
+        Extent::Second => Some(SECOND.to_owned()),
         Extent::Cut => Some(CUT_STREAM.to_owned()),
     }
 }

@@ -2,114 +2,120 @@
 //!
 //! Only the head of the response shows the stream, so the request is sent like any other, and then joins the streams of its scenario.
 
-use std::{
-    future::poll_fn,
-    sync::Arc,
-    task::{Poll, ready},
-};
+use std::sync::Arc;
 
-use futures::{FutureExt as _, future::BoxFuture};
+use futures::future::BoxFuture;
 use node_http::EventStream;
-use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
-use trellis_requests::{
-    Received, RequestError,
-    streams::{OpenStreams, Stream},
-};
+use trellis_requests::{Received, Request, RequestError, streams::Stream};
 
-use super::connection::RESPONSE_ENDED;
+use super::{connection::RESPONSE_ENDED, end_of, find, has_restarted, key_of};
 use crate::node::client::{NodeClient, Rendered};
 
-/// Reads a response to its end.
-pub(in crate::node::client) type Whole = BoxFuture<'static, Result<Received, RequestError>>;
-
-/// What identifies such a stream. Any header may tell of another user, or of another first event.
-pub(super) fn key_of(client: &NodeClient, rendered: &Rendered) -> String {
-    let Rendered::Http(http) = rendered else {
-        return String::new();
-    };
-    let headers = http.headers().iter();
-    let headers: Vec<_> = headers.map(|(name, it)| (name, it.as_bytes())).collect();
-    let node = client.node.name();
-    let body = rendered.body();
-    format!(
-        "{node} {} {} {headers:?} {body:?}",
-        http.method(),
-        http.url()
-    )
+/// Which stream of an earlier step a call reads, in place of sending its request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Reuse {
+    /// None, as for a new status or new headers.
+    Never,
+    /// One whose end no step has seen, and whose node has not started again.
+    Current,
+    /// Any, since a new connection would hide a gap.
+    Any,
 }
 
-/// The stream that an earlier step has left open for this request, unless a step has seen its end or its node has started again.
-pub(in crate::node::client) fn find(
-    open: &OpenStreams,
+/// The stream that an earlier step has left for a request.
+pub(in crate::node::client) enum Earlier {
+    None,
+    Same(Box<Stream>),
+    /// It has other headers, which may tell of another user or of another first event.
+    Other,
+}
+
+pub(in crate::node::client) fn earlier(
     client: &NodeClient,
+    own: &Request,
     rendered: &Rendered,
-) -> Option<Stream> {
-    let open = open.open.lock();
-    let (stream, _) = open.get(&key_of(client, rendered))?;
-    let is_current = stream.incarnation == client.node.incarnation;
-    (is_current && stream.outcome.lock().is_some()).then(|| stream.clone())
+    reuse: Reuse,
+) -> Earlier {
+    let open = own.open.upgrade().filter(|_| reuse != Reuse::Never);
+    let Some(stream) = open.and_then(|it| find(&it, own, &key_of(client, own, rendered))) else {
+        return Earlier::None;
+    };
+    let is_used_up = stream.end.borrow().is_some() && stream.progress.lock().outcome.is_none();
+    if reuse == Reuse::Current && (is_used_up || has_restarted(client, &stream)) {
+        Earlier::None
+    } else if stream.user == headers_of(rendered) {
+        Earlier::Same(stream.into())
+    } else {
+        Earlier::Other
+    }
 }
 
 /// Waits for the whole response of `stream`.
-pub(in crate::node::client) fn rest_of(stream: &Stream) -> Whole {
-    let outcome = Arc::clone(&stream.outcome);
-    let taken = poll_fn(move |context| {
-        let mut outcome = outcome.lock();
-        let result = match &mut *outcome {
-            Some(receiver) => ready!(receiver.poll_unpin(context)).ok(),
-            None => None,
-        };
-        *outcome = None;
-        Poll::Ready(result)
-    });
-    let closed = || Err(RequestError::StreamEnded("a step has closed it".to_owned()));
-    taken.map(move |it| it.unwrap_or_else(closed)).boxed()
+pub(in crate::node::client) async fn rest_of(stream: &Stream) -> Result<Received, RequestError> {
+    let end = end_of(stream).await;
+    stream.progress.lock().outcome.take().unwrap_or(Err(end))
 }
 
-/// Waits for `whole`, whose `messages` have begun. If the caller gives up, the stream stays open for later steps.
+/// Waits for the `whole` response, whose `messages` have begun. If the caller gives up, the stream stays open for later steps.
 pub(in crate::node::client) async fn keep(
-    open: Arc<OpenStreams>,
     client: &NodeClient,
+    own: &Request,
     rendered: &Rendered,
     label: &str,
     messages: watch::Receiver<Option<EventStream>>,
-    whole: Whole,
+    whole: BoxFuture<'static, Result<Received, RequestError>>,
 ) -> Result<Received, RequestError> {
-    if find(&open, client, rendered).is_some_and(|it| it.end.borrow().is_none()) {
+    let key = key_of(client, own, rendered);
+    let is_alive = |it: Stream| it.end.borrow().is_none() && !has_restarted(client, &it);
+    let open = own.open.upgrade();
+    let Some(open) = open.filter(|it| !find(it, own, &key).is_some_and(is_alive)) else {
         return whole.await;
-    }
+    };
     let end = watch::Sender::default();
-    let (report, outcome) = oneshot::channel();
     let (guard, closed) = oneshot::channel();
     let stream = Stream {
         name: format!("{label} to {}", client.node.name()),
+        key: key.clone(),
         is_command: false,
-        user: Vec::new(),
+        user: headers_of(rendered),
         incarnation: client.node.incarnation,
         messages,
         end: end.subscribe(),
         input: mpsc::unbounded_channel().0,
-        outcome: Arc::new(Mutex::new(Some(outcome))),
+        progress: Arc::default(),
     };
-    let key = key_of(client, rendered);
     open.open.lock().insert(key, (stream.clone(), guard));
     open.all.lock().push(stream.clone());
+    let progress = Arc::clone(&stream.progress);
     tokio::spawn(async move {
         let result = tokio::select! {
             result = whole => result,
             _ = closed => return,
         };
-        end.send_replace(Some(match &result {
+        let text = match &result {
             Ok(_) => RESPONSE_ENDED.to_owned(),
             Err(error) => readable::in_one_line(error),
-        }));
-        drop(report.send(result));
+        };
+        progress.lock().outcome = Some(result);
+        end.send_replace(Some(text));
     });
     let result = rest_of(&stream).await;
-    // It has ended within its step, so it was an ordinary response.
-    let is_other = |it: &Stream| !it.end.same_channel(&stream.end);
-    open.open.lock().retain(|_, (it, _)| is_other(it));
-    open.all.lock().retain(is_other);
+    if result.is_ok() {
+        // It was an ordinary response after all.
+        let is_other = |it: &Stream| !it.end.same_channel(&stream.end);
+        open.open.lock().retain(|_, (it, _)| is_other(it));
+        open.all.lock().retain(is_other);
+    }
     result
+}
+
+fn headers_of(rendered: &Rendered) -> Vec<Vec<u8>> {
+    let Rendered::Http(http) = rendered else {
+        return Vec::new();
+    };
+    let headers = http.headers().iter();
+    headers
+        .flat_map(|(name, it)| [name.as_str().into(), it.as_bytes().into()])
+        .collect()
 }
