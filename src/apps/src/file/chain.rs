@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use trellis_domain::KindName;
-use trellis_requests::Request;
+use trellis_requests::{HTTP, Request};
 
 use crate::file::AppFile;
 
@@ -48,10 +48,15 @@ pub(crate) enum Steady {
 }
 
 impl AppFile {
-    /// Whether the chain steps leave out the nodes of `kind`, because they lack the port of `[chain]`.
+    /// Whether the chain steps leave out the nodes of `kind`, because they lack the port of `[chain]`, or `http` for a binding.
     pub fn is_beside_chain(&self, kind: Option<&KindName>) -> bool {
+        let serves = |file: &Self| match self.chain {
+            Some(_) => file.chain.is_some(),
+            None => file.ports.iter().any(|it| it.endpoint.as_str() == HTTP),
+        };
+        let has_chain = self.chain.is_some() || self.binding.is_some() && serves(self);
         let of_kind = self.with_kinds().find(|(it, _)| *it == kind);
-        self.chain.is_some() && of_kind.is_some_and(|(_, it)| it.chain.is_none())
+        has_chain && of_kind.is_some_and(|(_, it)| !serves(it))
     }
 
     /// Its `[chain]` table.

@@ -85,6 +85,11 @@ impl BitcoinApp {
         }
     }
 
+    /// Whether `node` keeps the chain, unlike a signer or a relayer.
+    pub(super) fn serves(&self, node: &NodeHandle) -> bool {
+        !self.file.file().is_beside_chain(node.kind.as_ref())
+    }
+
     /// A chain source for `node`, with its own credential if it has one.
     ///
     /// # Errors
@@ -154,6 +159,9 @@ impl Application for BitcoinApp {
     }
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
+        if !self.serves(node) {
+            return self.file.probe(node).await;
+        }
         let request = self.source(node)?.rpc().blockchain_info().await;
         match request {
             Ok(_) => Ok(Probe::Ready),
@@ -167,6 +175,9 @@ impl Application for BitcoinApp {
     }
 
     async fn identify(&self, node: &NodeHandle) -> Result<SelfDescription, DynError> {
+        if !self.serves(node) {
+            return self.file.identify(node).await;
+        }
         let identity = self.source(node)?.identity().await?;
         // All regtest chains have the same name; only the genesis block differs.
         let genesis = identity.genesis.map(|genesis| genesis.to_string());

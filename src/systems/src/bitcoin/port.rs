@@ -152,6 +152,10 @@ impl ChainDeployment for Bitcoin {
         Ok(Arc::new(self.app.source(node)?))
     }
 
+    fn serves(&self, node: &NodeHandle) -> bool {
+        self.app.serves(node)
+    }
+
     async fn makes_blocks(&self, _: &NodeHandle) -> StepResult<bool> {
         Ok(false)
     }

@@ -202,6 +202,11 @@ impl LogosApp {
         self.file.file()
     }
 
+    /// Whether `node` keeps the chain, unlike a signer or a relayer.
+    pub(super) fn serves(&self, node: &NodeHandle) -> bool {
+        !self.file.file().is_beside_chain(node.kind.as_ref())
+    }
+
     /// A chain source for `node`, with its credential.
     ///
     /// # Errors
@@ -272,6 +277,9 @@ impl Application for LogosApp {
     }
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
+        if !self.serves(node) {
+            return self.file.probe(node).await;
+        }
         self.source(node)?.info().await?;
         // The file may not fit a borrowed node, which can be of another release.
         if node.is_managed() {
@@ -282,6 +290,9 @@ impl Application for LogosApp {
     }
 
     async fn identify(&self, node: &NodeHandle) -> Result<SelfDescription, DynError> {
+        if !self.serves(node) {
+            return self.file.identify(node).await;
+        }
         let identity = self.source(node)?.identity().await?;
         Ok(SelfDescription {
             // The oldest releases do not report it.

@@ -350,6 +350,10 @@ impl ChainDeployment for Logos {
         Ok(Arc::new(self.app.source(node)?))
     }
 
+    fn serves(&self, node: &NodeHandle) -> bool {
+        self.app.serves(node)
+    }
+
     fn observer(&self, network: &str) -> ChainObserverConfig {
         let config = ChainObserverConfig::default();
         if self.is_devchain {

@@ -56,7 +56,7 @@ fn a_node_with_the_name_of_a_public_peer_is_another_node() {
 fn participants_of_two_programs_converge_finalize_and_sync() {
     let trellis = trellis();
     trellis.ok(&["init", "devchain"]);
-    let file = "extends = 'devchain.toml'\n[kinds.signer]
+    let file = "extends = 'devchain.toml'\n[kinds.validator]\n[kinds.signer]
         program = 'sh'\nargs = ['-c', 'echo up; exec sleep 1000']\nports = {}\nfiles = {}\nready = ['log up']";
     trellis.write("apps/mine.toml", file);
     let up = trellis.up(&["devchain", "--name", "public", "--nodes", "1"]);

@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use readable::{is_received, joined, without_values};
 use reqwest::header::HeaderMap;
 use trellis_requests::{
-    Answer, Code, Condition, DONE_WITHIN, Extent, Fields, Filter, Incomparable, Protocol, Received,
+    Answer, Code, Condition, DONE_WITHIN, Fields, Filter, Incomparable, Protocol, Received,
     Request, RequestError, TextForm, ValueRef, cookie_values, cookies_in, events, fields_of,
     grpc::{STATUSES, is_about_names},
     has_text, header_object, is_set,

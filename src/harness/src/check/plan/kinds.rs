@@ -51,8 +51,9 @@ impl Planner<'_> {
         if let Some((file, kind)) = self.app_file().zip(kind)
             && file.is_beside_chain(Some(&kind))
         {
-            let message =
-                format!("{name} serves no chain, since the kind {kind} lacks the port of [chain]");
+            let message = format!(
+                "{name} serves no chain, since the kind {kind} lacks the port of the chain"
+            );
             self.problem(step, message, None);
         }
     }
