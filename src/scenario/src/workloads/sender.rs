@@ -251,6 +251,9 @@ impl Sender {
                 self.last_error = Some(error);
             }
             Err(Failed::Harness { error }) => {
+                if self.failed.is_empty() {
+                    *self.job.blame.lock() = Blame::Of(VerdictKind::Environment);
+                }
                 self.skipped += 1;
                 self.last_own_error = Some(error);
             }

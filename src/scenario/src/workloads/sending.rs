@@ -124,6 +124,10 @@ pub(super) async fn send(
         Err(RequestError::TimedOut(_)) if request.is_message() => {
             Blame::Of(VerdictKind::Inconclusive)
         }
+        // Without a success, nothing shows that this machine can run the program in time.
+        Err(RequestError::TimedOut(_)) if request.is_command() => {
+            Blame::Of(VerdictKind::Environment)
+        }
         Ok((answer, _)) if request.is_ambiguous(answer) => {
             entry.note_unknown();
             Blame::Unknown

@@ -156,6 +156,22 @@ fn commands_of_a_load_do_not_pile_up_on_a_node() {
 }
 
 #[test]
+fn a_slow_first_command_of_a_load_is_no_violation() {
+    let steps = "Given a cluster of 1 node\nWhen I keep sending slow 1 times a second";
+    for (request, place) in [
+        ("'run sleep 1000'", "waited 10s for a success"),
+        (
+            "{ request = 'run sleep 11', answer_within = '1m' }",
+            "could not keep the rate",
+        ),
+    ] {
+        let trellis = with_file(&format!("requests.slow = {request}\n{SLEEPER}"));
+        let failure = ["kind: environment", place];
+        assert_steps(&trellis, steps, 1, &failure);
+    }
+}
+
+#[test]
 fn commands_that_hang_during_a_fault_are_not_skipped() {
     let file = r#"
         requests.ask = "run sh -c 'while test -e $0/held; do sleep 0.1; done' {{ node.data }}"

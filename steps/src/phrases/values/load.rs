@@ -47,8 +47,8 @@ pub(crate) fn checked_rate(rate: Count) -> Result<u32, String> {
 }
 
 /// Sends the request at a constant rate until the scenario ends, or until `I stop sending`.
-/// Requests go in turn to the running nodes that have the port, and do not wait for earlier responses.
-/// The step itself waits up to 10 seconds for the first success, so start the load before any fault.
+/// Requests go in turn to the running nodes that have the port, and do not wait for earlier responses. A command [waits for the previous one](load.md#skipped-requests) to its node.
+/// The step itself waits for the first success, for 10 seconds or a longer `answer_within`, so start the load before any fault.
 /// Write `{{ sequence }}` or `{{ uuid() }}` for a value that is different in each request.
 ///
 /// The scenario fails at its end if more than half of the requests failed or could not be sent.
@@ -274,6 +274,7 @@ impl Sending<'_> {
             prepared = prepared.with_cookies(&Arc::new(jar.snapshot()));
         }
         let rate = checked_rate(rate).map_err(StepError::mistake)?;
+        let own_limit = prepared.longest_limit();
         let requests = Requests::per_second(rate, state.template(request)?);
         let mut requests = requests.with_prepared(prepared);
         if let Some(value) = &self.transaction {
@@ -290,13 +291,8 @@ impl Sending<'_> {
         }
         let goal = format!("a success for {requests}");
         load.send(requests.clone());
-        let within = ANSWERED_WITHIN.max(
-            world
-                .values()?
-                .file()
-                .stated_answer_within()
-                .unwrap_or_default(),
-        );
+        let stated = own_limit.max(world.values()?.file().stated_answer_within());
+        let within = ANSWERED_WITHIN.max(stated.unwrap_or_default());
         let latencies = context.latencies();
         let seen = || {
             latencies
