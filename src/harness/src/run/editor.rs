@@ -92,7 +92,8 @@ fn file_text<'a>(
 ) -> String {
     // Sorted, so that the file changes only with the phrases.
     let parameters: BTreeSet<String> = inventory::iter::<ParameterType>().map(parameter).collect();
-    let mut steps = BTreeMap::new();
+    // Each phrase can follow the name of a cluster, but an editor would offer a second form of each.
+    let mut steps = BTreeMap::from([(step("expr", "in {word}, {}"), None)]);
     for definition in definitions {
         let item = match regular_expression(definition) {
             Some(regex) => step("regex", &regex),
