@@ -37,7 +37,7 @@ fn the_first_features_pass() {
 
 #[test]
 fn each_transfer_arrives_once_through_a_relayer() {
-    if !has(&["hermes", "version"], ".ci/install FOLDER servers") {
+    if !has(&["hermes", "version"], ".ci/install FOLDER servers relayer") {
         return;
     }
     let Some((trellis, _turn)) = project() else {
