@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use test_support::long_chain::{LongChain, Roughness};
+use test_support::long_chain::{LongChain, LongChainNode, Roughness};
 
 use crate::{Case, Cost, Project};
 
@@ -44,7 +44,7 @@ fn check(project: &Project, height: u64, fork: u64, text: &str) -> [Cost; 2] {
         let check = project.start_trellis(&format!(
             "sync-check --json --within 1m --app ethereum --local {} --public {}",
             local.url(),
-            peers.each_ref().map(|it| it.url()).join(" ")
+            peers.each_ref().map(LongChainNode::url).join(" ")
         ));
         check.wait_until(|output| output.contains(text));
         if fork == u64::MAX {

@@ -124,7 +124,7 @@ fn project(program: &str, known: Option<&Starter>, name: &str) -> Project {
             first.unwrap_or_else(|| feature(name)),
         ),
     ];
-    for (path, text) in known.map(|it| it.further_files(name)).unwrap_or_default() {
+    for (path, text) in known.map_or_default(|it| it.further_files(name)) {
         if Path::new(&path).extension().is_some_and(|it| it == "toml") {
             files.push((path, with_schema(&text)));
         } else {

@@ -177,12 +177,12 @@ fn commands_that_hang_during_a_fault_are_not_skipped() {
         requests.ask = "run sh -c 'while test -e $0/held; do sleep 0.1; done' {{ node.data }}"
         faults.hold = { inject = "run touch {{ node.data }}/held", heal = "run rm {{ node.data }}/held" }
     "#;
-    let steps = r#"Given a cluster of 1 node
+    let steps = "Given a cluster of 1 node
         When I keep sending ask 2 times a second
         And I inject hold on NODE_1
         And the cluster runs for 4 seconds
         And I heal hold on NODE_1
-        Then no request has failed"#;
+        Then no request has failed";
     assert_steps(&with_file(&format!("{file}\n{SLEEPER}")), steps, 0, &[]);
 }
 
