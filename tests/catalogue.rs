@@ -80,7 +80,7 @@ fn exactly_the_asserting_steps_return_a_verdict() {
 fn editors_find_all_steps_and_parameter_types() {
     let settings = read(&root().join(".vscode/settings.json"));
     for pattern in [
-        "src/harness/src/phrase/*.rs",
+        "src/harness/src/phrase/**/*.rs",
         "steps/src/**/*.rs",
         "features/**/*.feature",
     ] {

@@ -225,7 +225,7 @@ mod tests {
         stream.write_all(b"data: late\n\n").await.unwrap();
         poll_until("late").await;
         let read = expectation.take_unmet().remove(0).response.unwrap();
-        assert!(read.answer.text.len() < 2 * OVERLAP_BYTES);
+        assert!(read.answer.value.as_array().unwrap().len() < 500);
 
         poll().await.unwrap();
         assert!(expectation.take_unmet()[0].response.is_none());
