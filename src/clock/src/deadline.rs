@@ -72,6 +72,20 @@ impl Deadline {
         }
         check_longest(self.since, HARMLESS.max(self.within / PARTS))
     }
+
+    /// The same for a wait that has missed its goal, for which the nodes would be blamed.
+    ///
+    /// # Errors
+    /// As for [`Deadline::check_wait`]; or the time is over, and all stalls together took longer than it.
+    pub fn check_miss(&self) -> Result<(), Stalled> {
+        self.check_wait()?;
+        let length = self.since.stalled();
+        if self.since.elapsed() < self.within || length <= HARMLESS.max(self.within) {
+            return Ok(());
+        }
+        let unknown = "the nodes may have had too little of this machine, too";
+        Err(Stalled { length, unknown })
+    }
 }
 
 /// Checks that no stall can have hidden a breach from the polls `since` then, whose nodes may be silent for `silence_max`.

@@ -65,6 +65,20 @@ async fn a_result_is_judged_only_if_both_lengths_agree() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_wait_that_was_stalled_for_most_of_its_time_blames_no_node() {
+    start_heartbeat();
+    for (stalled, is_judged) in [(1, true), (3, false)] {
+        let deadline = Deadline::after(60 * SECOND);
+        for _ in 0..30 {
+            assert_eq!(deadline.check_miss().is_ok(), deadline.check().is_ok());
+            stall(2, stalled).await;
+        }
+        assert_eq!(deadline.check_wait(), Ok(()));
+        assert_eq!(deadline.check_miss().is_ok(), is_judged, "{stalled}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn only_a_long_stall_since_their_start_spoils_polls() {
     start_heartbeat();
     stall(0, 60).await;

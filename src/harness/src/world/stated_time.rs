@@ -16,7 +16,7 @@ pub(super) fn judged(
     begun: Instant,
     result: StepResult,
 ) -> StepResult {
-    match (check(definition, arguments, begun), result) {
+    match (check(definition, arguments, begun, result.is_ok()), result) {
         (Err(stalled), Ok(())) => Err(stalled.into()),
         (Err(stalled), Err(error)) if error.kind() == Some(VerdictKind::Violation) => {
             Err(StepError::environment(format!("{stalled}\n{error}")))
@@ -25,7 +25,12 @@ pub(super) fn judged(
     }
 }
 
-fn check(definition: &Definition, arguments: &[String], begun: Instant) -> Result<(), Stalled> {
+fn check(
+    definition: &Definition,
+    arguments: &[String],
+    begun: Instant,
+    has_passed: bool,
+) -> Result<(), Stalled> {
     let mut parameters = definition.parameters().zip(arguments);
     let stated = parameters.find(|(name, _)| *name == "duration");
     let Some(Ok(within)) = stated.map(|(_, text)| text.parse::<Within>()) else {
@@ -34,7 +39,8 @@ fn check(definition: &Definition, arguments: &[String], begun: Instant) -> Resul
     let deadline = Deadline::new(begun, *within);
     let before = definition.expression.split(" {duration}").next();
     match before.and_then(|it| it.rsplit(' ').next()) {
-        Some("within" | "in") => deadline.check_wait(),
+        Some("within" | "in") if has_passed => deadline.check_wait(),
+        Some("within" | "in") => deadline.check_miss(),
         Some("for") if definition.is_assertion => deadline.check(),
         _ => Ok(()),
     }
