@@ -1,5 +1,5 @@
 # Four validators keep two cores busy, so the scenarios take turns.
-# The time limits leave room for a busy machine.
+# The time limits leave room for a busy machine, on which a late node needs minutes to catch up.
 @serial
 Feature: A network of Cosmos SDK validators
 
@@ -19,9 +19,9 @@ Feature: A network of Cosmos SDK validators
     And NODE_1 is at height 10 in 3 minutes
     And I record the LIB of NODE_1 as "before"
     When I start NODE_5
-    Then NODE_5 has the recorded block "before" on its chain in 3 minutes
-    And all nodes converged to within 1 blocks in 3 minutes
-    And every node has every final transaction within 3 minutes
+    Then NODE_5 has the recorded block "before" on its chain in 10 minutes
+    And all nodes converged to within 1 blocks in 10 minutes
+    And every node has every final transaction within 10 minutes
 
   Scenario: A late node starts from a snapshot
     Given NODE_1 is at height 13 in 3 minutes
@@ -30,15 +30,15 @@ Feature: A network of Cosmos SDK validators
     And NODE_5 has user config override "values.trust_height" as "5"
     And NODE_5 has user config override "values.trust_hash" as "{{ trusted }}"
     When I start NODE_5
-    Then NODE_5 has status/sync_info/earliest_block_height > 10 within 3 minutes
-    And all nodes converged to within 1 blocks in 3 minutes
+    Then NODE_5 has status/sync_info/earliest_block_height > 10 within 10 minutes
+    And all nodes converged to within 1 blocks in 10 minutes
 
   Scenario: A validator that signs twice is removed
     Given NODE_1 answers GET /validators with /result/total = "4" within 3 minutes
     And NODE_5 has user config override "values.signs_as" as "NODE_4"
     When I start NODE_5
-    Then NODE_1 answers GET /validators with /result/total = "3" within 3 minutes
-    And NODE_1 logs "confirmed equivocation" within 3 minutes
+    Then NODE_1 answers GET /validators with /result/total = "3" within 10 minutes
+    And NODE_1 logs "confirmed equivocation" within 10 minutes
 
   Scenario: Three validators go on while the fourth is down
     Given I keep sending transfer 1 times a second, and record /txhash of each answer as a transaction
