@@ -17,6 +17,21 @@ pub struct SourceError {
 }
 
 impl SourceError {
+    /// The code of JSON-RPC or the HTTP status, if the node answered with an error.
+    #[doc(hidden)]
+    pub fn code(&self) -> Option<i64> {
+        match self.kind {
+            SourceErrorKind::Node { code, .. } => Some(code),
+            _ => None,
+        }
+    }
+
+    /// Whether the node has asked for a pause.
+    #[doc(hidden)]
+    pub fn is_rate_limited(&self) -> bool {
+        matches!(self.kind, SourceErrorKind::RateLimited { .. })
+    }
+
     /// Whether the node answered the call, although with an error.
     pub fn is_answer(&self) -> bool {
         matches!(

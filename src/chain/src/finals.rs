@@ -177,15 +177,11 @@ impl ChainView {
             let blocks = self.inclusions.blocks_with(&it.id);
             !blocks.iter().any(|block| chain.contains(&block.id))
         };
-        let mut missing: Vec<_> = self
-            .finals
-            .transactions
-            .values()
-            .filter(is_missing)
-            .collect();
+        let all = self.finals.transactions.values();
+        let mut missing: Vec<_> = all.filter(is_missing).collect();
         missing.sort_by_key(|it| (it.block, it.id));
         // Without wallets, a block may come without its transactions, and may have a lost one again.
-        let is_unread = |it: &&Entry| it.height > 0 && !self.inclusions.has_read(it);
+        let is_unread = |it: &&Entry| self.inclusions.is_unread(it);
         let is_by_id = !self.finals.has_wallets || self.finals.count == 0;
         let is_unknown = is_by_id && !missing.is_empty() && entries.iter().any(is_unread);
         (!is_unknown).then_some(missing)

@@ -81,10 +81,9 @@ impl Graph {
     /// Removes all blocks below `height` and returns them, lowest first.
     pub(crate) fn prune_below(&mut self, height: u64) -> Vec<Arc<Entry>> {
         let mut pruned = Vec::new();
-        while let Some((&lowest, level)) = self.by_height.first() {
-            if lowest >= height {
-                break;
-            }
+        while let Some((&lowest, level)) = self.by_height.first()
+            && lowest < height
+        {
             for id in level.clone() {
                 pruned.extend(self.entries.get(&id).cloned());
                 self.entries.remove_mut(&id);

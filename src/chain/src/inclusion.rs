@@ -53,8 +53,8 @@ impl fmt::Display for Inclusion {
             Self::Included { block } => write!(f, "in block {block}"),
             Self::Finalised { block } => write!(f, "final in block {block}"),
             Self::OtherBranch { blocks } => {
-                let blocks: Vec<String> = blocks.iter().map(BlockRef::to_string).collect();
-                write!(f, "only on other branches, in block {}", blocks.join(", "))
+                let blocks = readable::joined(blocks, ", ");
+                write!(f, "only on other branches, in block {blocks}")
             }
         }
     }
@@ -109,6 +109,11 @@ impl Inclusions {
     /// Whether the transactions of this block of the graph are known.
     pub(crate) fn has_read(&self, entry: &Entry) -> bool {
         entry.block.transactions.is_some() || self.fetched_later.contains_key(&entry.block.id)
+    }
+
+    /// Whether this block of the graph may have transactions that are unknown.
+    pub(crate) fn is_unread(&self, entry: &Entry) -> bool {
+        entry.height > 0 && !self.has_read(entry)
     }
 
     /// The transactions of this block of the graph, if they are known.

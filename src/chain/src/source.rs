@@ -61,11 +61,7 @@ pub trait ChainSource: Send + Sync + 'static {
     ///
     /// It is called only during the search for a named transaction, so [`block`](ChainSource::block) may leave out transactions that are costly to fetch.
     async fn transaction_ids(&self, block: BlockId) -> Result<Option<Vec<TxId>>, SourceError> {
-        Ok(self
-            .block(block)
-            .await?
-            .as_ref()
-            .and_then(Block::transaction_ids))
+        Ok(self.block(block).await?.and_then(|it| it.transaction_ids()))
     }
 
     /// The block as the node serves it, with all of its operations; `None` if the node cannot serve it.

@@ -93,11 +93,8 @@ impl HttpClient {
             let status = response.status();
             let headers = response.headers().clone();
             let body = node_http::body(response, ANSWER_BYTES_MAX).await;
-            match self
-                .0
-                .gateway
-                .classify(status, &headers, body.as_deref().unwrap_or_default())
-            {
+            let bytes = body.as_deref().unwrap_or_default();
+            match self.0.gateway.classify(status, &headers, bytes) {
                 Some(refusal) => Err(refusal.into()),
                 None => body.map_err(|error| SourceErrorKind::Body(Arc::new(error))),
             }

@@ -4,6 +4,7 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use readable::NodeUrl;
 use thiserror::Error;
+use trellis_domain::Credential;
 
 /// The connection settings of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,6 +56,21 @@ pub enum HttpAuth {
     },
     /// A bearer token.
     Bearer(String),
+}
+
+impl HttpAuth {
+    /// The credentials of a node that has this `credential`.
+    #[doc(hidden)]
+    pub fn of(credential: Option<&Credential>) -> Self {
+        match credential {
+            None => Self::None,
+            Some(Credential::Basic { user, password }) => Self::Basic {
+                user: user.clone(),
+                password: password.expose().to_owned(),
+            },
+            Some(Credential::Bearer(token)) => Self::Bearer(token.expose().to_owned()),
+        }
+    }
 }
 
 impl fmt::Debug for HttpAuth {

@@ -163,12 +163,11 @@ impl Promise {
                     None => position_on(source?, &block, head).await?,
                 };
                 if let Position::Beside(replacement) = position {
-                    let (height, id) = (head.height, head.tip);
                     found = Some(ReplacedFinal {
                         node: Arc::clone(name),
                         block: block.block_ref(),
                         replacement,
-                        head: graph.block_ref(&id).unwrap_or(BlockRef { height, id }),
+                        head: tip_of(graph, head),
                     });
                     self.block = None;
                 }
@@ -191,6 +190,12 @@ impl Promise {
     }
 }
 
+/// The tip of `head`, with the height that the graph has counted, or else with the reported one.
+fn tip_of(graph: &Graph, head: &Head) -> BlockRef {
+    let (height, id) = (head.height, head.tip);
+    graph.block_ref(&id).unwrap_or(BlockRef { height, id })
+}
+
 /// The final block of `head`, if it is on the chain of its tip: a reorg may have come between two requests.
 async fn last_final(
     graph: &Graph,
@@ -208,11 +213,8 @@ async fn last_final(
         .await
         .ok()?;
     let depth = ids.iter().position(|id| *id == head.finalised)?;
-    let top = graph
-        .block_ref(&head.tip)
-        .map_or(head.height, |it| it.height);
     Some(Arc::new(Entry {
-        height: top.checked_sub(depth as u64)?,
+        height: tip_of(graph, head).height.checked_sub(depth as u64)?,
         block: Block::header(head.finalised, None),
     }))
 }
@@ -229,9 +231,7 @@ fn position_in(
         let mut chain = graph.chain(tip).skip_while(|it| it.height > height);
         Some(chain.next().filter(|it| it.height == height)?.block.id)
     };
-    let height = graph
-        .block_ref(&head.tip)
-        .map_or(head.height, |it| it.height);
+    let height = tip_of(graph, head).height;
     if height < block.height {
         let kept = at(&id, height).or_else(|| pruned.below(graph.chain(&id).last()?, height));
         let is_beside = head.tip != NO_BLOCK && kept.is_some_and(|theirs| theirs != head.tip);

@@ -152,27 +152,19 @@ impl TransactionSearch {
                 state.inclusions.search_failure = Some(why.into());
             }
         }
-        let ChainState {
-            finals,
-            graph,
-            inclusions,
-            search: Progress { sent, .. },
-            ..
-        } = state;
+        let (graph, inclusions) = (&state.graph, &state.inclusions);
+        let sent = &state.search.sent;
         for node in view.running() {
-            finals.update_named(&named, node, graph, inclusions);
-            finals.update_sent(sent, node, graph, inclusions);
+            state.finals.update_named(&named, node, graph, inclusions);
+            state.finals.update_sent(sent, node, graph, inclusions);
         }
         if self.unconfirmed_sample().is_some() && sent.iter().any(|it| inclusions.has_seen(it)) {
             self.0.lock().has_found_sent = true;
         }
-        let is_shown = |id: &TxId| {
-            state.inclusions.has_seen(id) || view.running().any(|node| node.has_pending(id))
-        };
-        self.0
-            .lock()
-            .found
-            .extend(wanted.into_iter().filter(is_shown));
+        let is_shown =
+            |id: &TxId| inclusions.has_seen(id) || view.running().any(|node| node.has_pending(id));
+        let shown = wanted.into_iter().filter(is_shown);
+        self.0.lock().found.extend(shown);
     }
 }
 
@@ -188,7 +180,7 @@ fn next_unread(view: &ChainView, node: &NodeView, transaction: &TxId) -> Option<
 fn unread_in_graph(view: &ChainView, node: &NodeView) -> Option<BlockRef> {
     let head = node.current_head()?;
     let mut chain = view.graph.chain(&head.id);
-    let unread = chain.find(|it| it.height > 0 && !view.inclusions.has_read(it));
+    let unread = chain.find(|it| view.inclusions.is_unread(it));
     unread.map(Entry::block_ref)
 }
 
@@ -207,11 +199,8 @@ struct Reader<'a> {
 impl Reader<'_> {
     /// Reads the blocks of `chain` that came without their transactions.
     async fn read_observed(&self, chain: &[&Entry], state: &mut ChainState) -> Result<(), String> {
-        let unread: Vec<BlockRef> = chain
-            .iter()
-            .filter(|it| it.height > 0 && !state.inclusions.has_read(it))
-            .map(|it| it.block_ref())
-            .collect();
+        let unread = chain.iter().filter(|it| state.inclusions.is_unread(it));
+        let unread: Vec<BlockRef> = unread.map(|it| it.block_ref()).collect();
         for blocks in unread.chunks(CONCURRENT_MAX) {
             if Instant::now() >= self.until {
                 break;

@@ -27,7 +27,7 @@ const BELOW_FINAL: u64 = 256;
 const BELOW_HEAD: u64 = 20_000;
 
 /// The state of a chain observer.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct ChainState {
     pub(super) graph: Graph,
     pub(super) nodes: BTreeMap<Arc<str>, NodeView>,
@@ -60,24 +60,10 @@ impl ChainState {
         let ledger = config.ledger.clone();
         let has_wallets = ledger.is_some() || config.reported.is_some();
         Self {
-            graph: Graph::default(),
-            nodes: BTreeMap::new(),
-            slow: BTreeSet::new(),
-            fetch_failures: BTreeMap::new(),
-            foreign_tips: BTreeMap::new(),
-            paces: Paces::default(),
-            last_batch: None,
-            discovered: Vec::new(),
-            finality: Finality::default(),
-            pruned: PrunedChain::default(),
-            retreats: Retreats::default(),
-            common_final: None,
             audit: has_wallets.then(|| Audit::new(ledger.clone().unwrap_or_default())),
             finals: Finals::new(has_wallets),
             ledger: ledger.map(Ledger::new),
-            inclusions: Inclusions::default(),
-            search: super::search::Progress::default(),
-            reports: None,
+            ..Self::default()
         }
     }
 
@@ -231,11 +217,7 @@ impl ChainState {
             .height
             .saturating_sub(BELOW_HEAD)
             .max(below_final.unwrap_or(0));
-        if self
-            .graph
-            .lowest()
-            .is_none_or(|lowest| lowest.height >= floor)
-        {
+        if self.graph.lowest().is_none_or(|it| it.height >= floor) {
             return;
         }
         // This far below the head, blocks of the median chain are final and others are not.

@@ -54,7 +54,7 @@ pub(super) struct Chain<'a> {
 
 impl Chain<'_> {
     /// The number of requests for a block. Behind one address, some reach a node that lacks it, or has another one.
-    fn attempts(&self) -> usize {
+    pub(super) fn attempts(&self) -> usize {
         if self.is_uneven {
             ATTEMPTS_IF_UNEVEN
         } else {

@@ -305,12 +305,8 @@ impl Facts {
     ) {
         // A node that no longer gives a final block stays at its last one.
         let known = &mut self.locals[index].finality;
-        let finality = *known.insert(
-            known
-                .filter(|_| finality == Finality::Unreported)
-                .unwrap_or(finality),
-        );
-        let Some(position) = finality.position() else {
+        let kept = known.filter(|_| finality == Finality::Unreported);
+        let Some(position) = known.insert(kept.unwrap_or(finality)).position() else {
             return;
         };
         for peer in &mut self.peers {
@@ -422,11 +418,8 @@ impl NodeFacts {
 
     fn answered(&mut self, head: BlockPosition) {
         let now = Instant::now();
-        if self
-            .head
-            .or(self.before_error.take())
-            .is_none_or(|old| old.id != head.id)
-        {
+        let old = self.head.or(self.before_error.take());
+        if old.is_none_or(|old| old.id != head.id) {
             self.moved = trellis_clock::Instant::now();
         }
         self.first.get_or_insert((now, head.height));
@@ -436,10 +429,7 @@ impl NodeFacts {
     /// Notes an error. The head is kept if it is younger than `grace`.
     pub(super) fn failed(&mut self, error: &SourceError, grace: Duration) {
         let text = readable::in_one_line(error);
-        let text = text
-            .strip_prefix(&format!("{}: ", self.name))
-            .unwrap_or(&text);
-        self.problem = text.into();
+        self.problem = text.trim_prefix(&format!("{}: ", self.name)).into();
         self.is_failing = true;
         self.before_error = self.head.take_if(|_| self.answered.elapsed() >= grace);
     }
@@ -483,6 +473,11 @@ impl Comparison {
                 at: Instant::now(),
             },
         }
+    }
+
+    /// Whether the nodes differ, and that was seen only once.
+    pub(super) fn is_new_difference(&self) -> bool {
+        matches!(self.relation, Relation::Different { .. }) && !self.is_repeated
     }
 
     /// The height at which the nodes differ, if that was seen twice.

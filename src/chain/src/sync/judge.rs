@@ -244,11 +244,8 @@ impl<'a> Judge<'a> {
         // A peer that is far above the target may have left its chain since they were compared.
         let agrees = |voter: &Voter<'_>, target: &Voter<'_>| {
             let is_far_above = voter.head.height.saturating_sub(target.head.height) >= FAR_ABOVE;
-            are_together(
-                voter,
-                target,
-                if is_far_above { target.head.height } else { 0 },
-            )
+            let height = if is_far_above { target.head.height } else { 0 };
+            are_together(voter, target, height)
         };
         let state = match (voter, target) {
             _ if node.head.is_none() => PeerState::Unreachable {

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     Finality,
-    error::{SourceError, SourceErrorKind},
+    error::SourceError,
     optional_call::OptionalCall,
     position::{BlockPosition, NetworkIdentity},
     source::ChainSource,
@@ -90,13 +90,13 @@ impl Local {
             let answer = sample(source).await;
             let known = &mut *facts.lock();
             let node = &mut known.locals[self.index];
-            node.is_limited = answer.as_ref().is_err_and(is_rate_limit);
+            node.is_limited = answer.as_ref().is_err_and(SourceError::is_rate_limited);
             match &answer {
                 Ok(tip) => {
                     heads.add(tip);
                     known.local_answered(&facts.rules, self.index, *tip, asked);
                 }
-                Err(error) if is_rate_limit(error) => node.failed(error, VALID_FOR),
+                Err(error) if error.is_rate_limited() => node.failed(error, VALID_FOR),
                 Err(error) => node.failed(error, Duration::ZERO),
             }
             *last = Some((began, answer.ok()));
@@ -182,14 +182,12 @@ impl IdentityRequest {
                 .once(async { Err(error) })
                 .await?
                 .unwrap_or_default(),
-            answer => answer.inspect_err(|it| self.failures += usize::from(!is_rate_limit(it)))?,
+            answer => {
+                answer.inspect_err(|it| self.failures += usize::from(!it.is_rate_limited()))?
+            }
         };
         self.answers += 1;
         self.has_genesis = network.genesis.is_some();
         Ok(Some(network))
     }
-}
-
-fn is_rate_limit(error: &SourceError) -> bool {
-    matches!(error.kind, SourceErrorKind::RateLimited { .. })
 }

@@ -12,7 +12,7 @@ use super::{
     compare::{Chain, ForkSearch, Relation},
     facts::{PeerFacts, SharedFacts, VALID_FOR},
     growth::Growth,
-    heads::{ATTEMPTS_IF_UNEVEN, Heads, Move, in_a_row, sample},
+    heads::{Heads, Move, in_a_row, sample},
     local::{FinalityRequest, IdentityRequest, Local},
     pursuit::Reach,
 };
@@ -153,24 +153,17 @@ impl Peer {
             return Ok(is_counting);
         }
         let mut voted = self.check_head(&peer, &locals).await;
-        let is_checked = voted.is_ok();
+        let checked_at = voted.is_ok().then_some(answered);
         for (index, local) in &locals {
-            voted = voted.and(
-                self.vote(*index, *local, peer, is_checked.then_some(answered))
-                    .await,
-            );
+            voted = voted.and(self.vote(*index, *local, peer, checked_at).await);
         }
         // A peer of another network may answer every comparison with an error.
         let pair = |local: &Arc<Local>| self.pairs.get(&local.index);
         let is_apart = listed.iter().any(|local| {
             self.streak(local.index) == 0 || pair(local).is_some_and(|it| it.search.is_some())
         });
-        let shares_a_block = |local| {
-            matches!(
-                pair(local).and_then(|it| it.last),
-                Some((.., Relation::Same { .. }))
-            )
-        };
+        let last = |local| pair(local).and_then(|it| it.last);
+        let shares_a_block = |local| matches!(last(local), Some((.., Relation::Same { .. })));
         let needs_genesis = is_apart && !listed.iter().all(shares_a_block);
         let identified = self.identity.send(peer.source, needs_genesis).await;
         if let Ok(Some(network)) = &identified {
@@ -210,15 +203,12 @@ impl Peer {
                 pair.last = None;
             }
         }
-        let is_uneven = self.heads.is_uneven;
-        Ok((
-            Chain {
-                source,
-                tip,
-                is_uneven,
-            },
-            moved,
-        ))
+        let chain = Chain {
+            source,
+            tip,
+            is_uneven: self.heads.is_uneven,
+        };
+        Ok((chain, moved))
     }
 
     /// Counts the heads that do not speak against a node. It sends no request to the peer.
@@ -306,11 +296,7 @@ impl Peer {
             return Ok(());
         }
         let mut asked = Ok(());
-        for _ in 0..if peer.is_uneven {
-            ATTEMPTS_IF_UNEVEN
-        } else {
-            1
-        } {
+        for _ in 0..peer.attempts() {
             if asked.is_ok() {
                 let answer = on_a_new_connection(self.finality.send(peer.source)).await;
                 asked = answer.map(|it| self.facts.lock().peer_finalized(self.index, it));
@@ -339,10 +325,7 @@ impl Peer {
         peer: &Chain<'_>,
         locals: &[(usize, Chain<'_>)],
     ) -> Result<(), SourceError> {
-        let mut freshness = peer
-            .source
-            .freshness(&peer.tip, self.facts.rules.recent())
-            .await?;
+        let mut freshness = self.freshness_of(peer).await?;
         let dated = freshness.is_dated().then_some(peer.tip.id);
         self.write(|peer| peer.dated = dated);
         if dated.is_none()
@@ -373,14 +356,16 @@ impl Peer {
         let mut known = self.facts.lock().ages_of(tip.id);
         for (_, local) in locals {
             if local.tip.id == tip.id {
-                let answer = local
-                    .source
-                    .freshness(&local.tip, self.facts.rules.recent())
-                    .await;
+                let answer = self.freshness_of(local).await;
                 known.extend(answer.ok().filter(Freshness::is_dated));
             }
         }
         known.into_iter().max_by_key(|it| it.age)
+    }
+
+    async fn freshness_of(&self, chain: &Chain<'_>) -> Result<Freshness, SourceError> {
+        let recent = self.facts.rules.recent();
+        chain.source.freshness(&chain.tip, recent).await
     }
 
     fn write<T>(&self, change: impl FnOnce(&mut PeerFacts) -> T) -> T {

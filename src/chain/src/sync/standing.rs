@@ -93,13 +93,11 @@ impl SyncRules {
 
     /// Whether `voter` is stale, among `all` that answer and count.
     pub(super) fn staleness(&self, voter: &Voter<'_>, all: &[Voter<'_>]) -> Option<Stale> {
+        let own = &voter.facts.freshness;
         let overtakes = |other: &Voter<'_>| {
             self.is_far_above(other.head.height, voter.head.height)
                 && other.facts.node.network.is_some()
-                && !other
-                    .facts
-                    .freshness
-                    .is_much_older_than(&voter.facts.freshness)
+                && !other.facts.freshness.is_much_older_than(own)
                 && self.own_staleness(other.facts).is_none()
                 && !are_on_two_networks(&other.facts.node, &voter.facts.node)
         };
@@ -349,9 +347,12 @@ impl PeerFacts {
         head.is_some_and(|it| it.height > self.initial_height)
     }
 
+    pub(super) fn relation_to(&self, local: usize) -> Option<Relation> {
+        Some(self.pairs[local].vote.comparison?.relation)
+    }
+
     pub(super) fn is_forked_from(&self, local: usize) -> bool {
-        let relation = self.pairs[local].vote.comparison.map(|it| it.relation);
-        matches!(relation, Some(Relation::Different { .. }))
+        matches!(self.relation_to(local), Some(Relation::Different { .. }))
     }
 }
 
@@ -370,11 +371,8 @@ impl fmt::Display for Standing {
                 write!(f, "is stale, without a new block for {}", shown_age(*age))
             }
             Self::Stale(Stale::Late(age)) => {
-                write!(
-                    f,
-                    "gets new blocks, but they are dated {} ago",
-                    shown_age(*age)
-                )
+                let age = shown_age(*age);
+                write!(f, "gets new blocks, but they are dated {age} ago")
             }
             Self::MoreFinal { own, of_node } => {
                 write!(

@@ -27,11 +27,7 @@ impl Voter<'_> {
     /// How the network of `local`, which has this `index`, differs from its own.
     pub(super) fn differs_from(&self, index: usize, local: &NodeFacts) -> Option<Difference> {
         let (its, own) = (local.network.as_ref()?, self.facts.node.network.as_ref()?);
-        match self.facts.pairs[index]
-            .vote
-            .comparison
-            .map(|it| it.relation)
-        {
+        match self.facts.relation_to(index) {
             // The oldest block of a pruned node can be mistaken for its first one.
             None | Some(Relation::Same { .. }) => its.difference(&NetworkIdentity {
                 genesis: None,
@@ -82,12 +78,8 @@ pub(super) fn objection(facts: &Facts, index: usize, quorum: usize) -> Option<Ar
         let id = node.network.as_ref().and_then(|it| it.peer_id.as_ref());
         id.is_some() && id == network.peer_id.as_ref()
     };
-    if let Some(same) = facts
-        .listed()
-        .map(|it| it.1)
-        .chain(nodes().take(index))
-        .find(has_its_id)
-    {
+    let locals = facts.listed().map(|(_, local)| local);
+    if let Some(same) = locals.chain(nodes().take(index)).find(has_its_id) {
         return Some(format!("it is the same node as {}", same.name).into());
     }
     let others = nodes().filter_map(|it| it.network.as_ref());

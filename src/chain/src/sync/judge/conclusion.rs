@@ -34,12 +34,8 @@ impl Judge<'_> {
         };
         let first = self.standings.keys().next().copied().unwrap_or_default();
         let others = (0..verdict.peers.len()).filter(|it| !confirms(it));
-        let left_out = others.map(|it| {
-            (
-                Arc::clone(&verdict.peers[it].name),
-                self.reason(verdict, first, it),
-            )
-        });
+        let name = |peer: usize| Arc::clone(&verdict.peers[peer].name);
+        let left_out = others.map(|peer| (name(peer), self.reason(verdict, first, peer)));
         let open = self.first_open(verdict);
         let mut text = match (&verdict.verdict, &network_difference, open) {
             (Verdict::Synced, ..) => format!("{verdict}; {}", self.evidence()),
@@ -150,16 +146,13 @@ impl Judge<'_> {
             ));
         }
         for (peer, status) in verdict.peers.iter().enumerate() {
-            parts.push(format!(
-                "{} {}",
-                status.name,
-                self.reason(verdict, index, peer)
-            ));
+            let reason = self.reason(verdict, index, peer);
+            parts.push(format!("{} {reason}", status.name));
         }
         parts.extend(self.facts.peers.iter().find_map(future_date));
         let remedies = (0..verdict.peers.len()).filter_map(|peer| self.remedy(index, peer));
-        let remedies: Vec<_> = remedies.collect::<BTreeSet<_>>().into_iter().collect();
-        parts.push(format!("to tell, {}", remedies.join(", or ")));
+        let remedies = readable::joined(remedies.collect::<BTreeSet<_>>(), ", or ");
+        parts.push(format!("to tell, {remedies}"));
         parts.join("; ")
     }
 
@@ -171,10 +164,8 @@ impl Judge<'_> {
                 "is on another branch, which is {blocks} blocks longer and may still grow"
             );
         }
-        match (
-            self.standings.get(&index).and_then(|it| it.get(&peer)),
-            facts.heads.front(),
-        ) {
+        let standing = self.standings.get(&index).and_then(|it| it.get(&peer));
+        match (standing, facts.heads.front()) {
             (Some(it @ (Standing::Unidentified | Standing::Pending)), _)
                 if facts.node.is_failing =>
             {

@@ -8,7 +8,7 @@ use crate::{
     position::BlockPosition,
     sync::{
         compare::{Chain, ForkSearch, Relation, is_contradiction},
-        facts::{Comparison, Confirmation, PeerFacts, VALID_FOR, Vote},
+        facts::{Comparison, Confirmation, VALID_FOR, Vote},
     },
 };
 
@@ -27,8 +27,7 @@ impl Peer {
         let is_near = self.pair(index).is_near;
         let can_confirm = is_near && self.streak(index) >= row(&local, &peer);
         let before = self.write(|peer| peer.pairs[index].vote.comparison);
-        let is_unsettled = before
-            .is_some_and(|it| matches!(it.relation, Relation::Different { .. }) && !it.is_repeated);
+        let is_unsettled = before.is_some_and(|it| it.is_new_difference());
         let relation = match self.pairs[&index].last {
             Some((_, its, ours, known @ (Relation::Same { .. } | Relation::Different { .. })))
                 if (its.id, ours.id) == (local.tip.id, peer.tip.id) =>
@@ -107,18 +106,12 @@ impl Peer {
 
     /// Compares nodes that have pruned the same heights. On one chain, a higher block is not much older than a lower one.
     async fn compare_ages(&self, index: usize, local: Chain<'_>, peer: Chain<'_>) -> Relation {
-        let own = local
-            .source
-            .freshness(&local.tip, self.facts.rules.recent());
-        let Ok(own) = own.await else {
+        let Ok(own) = self.freshness_of(&local).await else {
             return Relation::Unknown;
         };
         let facts = self.facts.lock();
-        let PeerFacts {
-            dated,
-            freshness: theirs,
-            ..
-        } = facts.peers[self.index];
+        let dated = facts.peers[self.index].dated;
+        let theirs = facts.peers[self.index].freshness;
         // A source may give the age of a later tip, with which a node that catches up may have passed the peer.
         let is_higher = |tip: BlockPosition| tip.height > peer.tip.height;
         let is_higher_now = facts.locals[index].head.map(is_higher);
@@ -169,12 +162,10 @@ impl Peer {
             }
         }
         self.write(|peer| {
-            let Vote {
-                comparison, common, ..
-            } = &mut peer.pairs[index].vote;
-            *common = search.common();
-            if let Some(Relation::Different { height }) =
-                comparison.as_mut().map(|it| &mut it.relation)
+            let vote = &mut peer.pairs[index].vote;
+            vote.common = search.common();
+            if let Some(comparison) = &mut vote.comparison
+                && let Relation::Different { height } = &mut comparison.relation
             {
                 *height = search.differs_at.min(*height);
             }
@@ -188,10 +179,8 @@ impl Peer {
         let other = {
             let peers = &self.facts.lock().peers;
             let compared = &peers[self.index].with_peers;
-            let is_due = |it: Comparison| {
-                let is_new = matches!(it.relation, Relation::Different { .. }) && !it.is_repeated;
-                is_new || it.at.elapsed() >= COMPARE_EVERY
-            };
+            let is_due =
+                |it: Comparison| it.is_new_difference() || it.at.elapsed() >= COMPARE_EVERY;
             let heads = peers.iter().enumerate();
             let heads = heads.filter_map(|(index, it)| Some((index, it.node.head?)));
             heads
