@@ -121,10 +121,8 @@ impl History {
 
     /// When the last fault began or ended.
     pub(crate) fn last_change_us(&self) -> u64 {
-        self.judged_faults()
-            .map(|it| changed_us(&it))
-            .max()
-            .unwrap_or(0)
+        let changes = self.judged_faults().map(|it| changed_us(&it));
+        changes.max().unwrap_or(0)
     }
 
     /// The faults as they were when the claim was complete. The clients then stop, and owe no evidence for later changes.
@@ -181,10 +179,8 @@ impl History {
     fn gap_of_refusals(&self, healthy: &[&str]) -> Option<Gap> {
         let first_us = self.of_clients().map(|it| it.begin_us).min()?;
         let fault = self.judged_faults().find(|it| it.begin_us > first_us)?;
-        let mut served = self.counts_of(
-            self.of_clients()
-                .filter(|it| it.is_read && it.end_us < fault.begin_us),
-        );
+        let is_early_read = |it: &Call| it.is_read && it.end_us < fault.begin_us;
+        let mut served = self.counts_of(self.of_clients().filter(is_early_read));
         served.retain(|_, it| it.reads > 0 && it.failed == 0);
         let later = self.counts_since(self.last_change_us());
         let refuses = |node: &str| later.get(node).is_none_or(|it| it.successes() == 0);
@@ -195,12 +191,9 @@ impl History {
     }
 
     fn gap_of_claim(&self) -> Option<Gap> {
-        if let Some(Needed {
-            since_us, healthy, ..
-        }) = &self.claim
-        {
-            let healthy: Vec<&str> = healthy.iter().map(String::as_str).collect();
-            return self.gap(*since_us, &healthy);
+        if let Some(claim) = &self.claim {
+            let healthy: Vec<&str> = claim.healthy.iter().map(String::as_str).collect();
+            return self.gap(claim.since_us, &healthy);
         }
         let open = || self.faults.iter().filter(|it| it.end_us.is_none());
         let since_us = self.last_change_us();
@@ -232,9 +225,7 @@ impl History {
     }
 
     fn of_clients(&self) -> impl Iterator<Item = Call> {
-        let entries = self.keys.values().flat_map(|register| &register.entries);
-        let calls = entries.map(Entry::call).chain(self.other_calls());
-        calls.filter(|it| it.client.is_some())
+        self.calls().filter(|it| it.client.is_some())
     }
 }
 

@@ -73,13 +73,10 @@ impl Line {
     }
 
     fn of(operation: Operation, is_final: bool) -> Self {
-        let Action::Transaction { ops } = operation.action else {
-            let line = if is_final {
-                Self::FinalRead
-            } else {
-                Self::Operation
-            };
-            return line(operation);
+        let ops = match operation.action {
+            Action::Transaction { ops } => ops,
+            _ if is_final => return Self::FinalRead(operation),
+            _ => return Self::Operation(operation),
         };
         let line = if is_final {
             Self::FinalTransaction
@@ -264,7 +261,7 @@ fn announced(header: &str) -> Result<Header, String> {
 
 fn checked(operation: Operation, text: &str) -> Result<Operation, String> {
     let field = |name| text.parse::<serde_json::Value>().ok()?.get(name).cloned();
-    let has_read_nothing = operation.outcome == Outcome::Ok
+    let has_read_nothing = operation.is_ok()
         && matches!(
             operation.action,
             Action::Read { value: None } | Action::Dequeue { value: None }
@@ -281,14 +278,13 @@ fn checked(operation: Operation, text: &str) -> Result<Operation, String> {
     }
     match operation.end_us {
         Some(end_us) if end_us < operation.begin_us => Err("it ends before it begins".to_owned()),
-        None if operation.outcome == Outcome::Ok => Err("it is ok without `end_us`".to_owned()),
+        None if operation.is_ok() => Err("it is ok without `end_us`".to_owned()),
         _ => Ok(operation),
     }
 }
 
 fn lacks_offset(operation: &Operation) -> bool {
-    operation.outcome == Outcome::Ok
-        && matches!(operation.action, Action::Send { offset: None, .. })
+    operation.is_ok() && matches!(operation.action, Action::Send { offset: None, .. })
 }
 
 #[cfg(test)]

@@ -215,10 +215,7 @@ impl History {
                 (entry.outcome, entry.end_us) = (outcome, end_us);
             }
             Slot::Transaction(index) => {
-                let ops = match done {
-                    Some(Action::Transaction { ops }) => &ops[..],
-                    _ => &[],
-                };
+                let ops = done.map_or_default(Action::parts);
                 self.transactions.complete(index, outcome, ops, end_us);
             }
             Slot::Log(index) => {
@@ -300,6 +297,12 @@ impl History {
         })
     }
 
+    /// The operations of all kinds, in no order.
+    pub(crate) fn calls(&self) -> impl Iterator<Item = Call> {
+        let entries = self.keys.values().flat_map(|register| &register.entries);
+        entries.map(Entry::call).chain(self.other_calls())
+    }
+
     /// The transactions, and the operations on logs.
     pub(crate) fn other_calls(&self) -> impl Iterator<Item = Call> {
         let of_logs = self.of_logs.iter().map(|it| {
@@ -343,15 +346,11 @@ impl History {
 
     pub(crate) fn operation(&self, key: usize, entry: &Entry) -> Operation {
         let (key, register) = self.keys.get_index(key).expect("keys are never removed");
-        let text = |number| {
-            register
-                .text(number)
-                .or(self.initial_value.as_ref())
-                .cloned()
-        };
+        let initial = self.initial_value.as_ref();
+        let text = |number| register.text(number).or(initial).cloned();
         let value = || text(entry.value()).unwrap_or_default();
         let action = match entry.kind {
-            Kind::Write if entry.is_delete() && self.initial_value.is_none() => Action::Delete,
+            Kind::Write if entry.is_delete() && initial.is_none() => Action::Delete,
             Kind::Write => Action::Write { value: value() },
             Kind::Read => Action::Read {
                 value: text(entry.value()),

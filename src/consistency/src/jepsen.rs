@@ -122,21 +122,17 @@ impl<'a> Import<'a> {
             }
         };
         let field = |name| {
-            fields
-                .chunks(2)
-                .find(|it| it[0] == Edn::Scalar(name))
-                .map(|it| &it[1])
+            let found = fields.chunks(2).find(|it| it[0] == Edn::Scalar(name));
+            found.map(|it| &it[1])
         };
+        let unless_nil = |name| field(name).filter(|it| **it != NIL);
         let word = |name| scalar(field(name).unwrap_or(&NIL));
         let process = word(":process")?;
         if process == ":nemesis" {
             return Ok(());
         }
         let function = word(":f")?;
-        let named_key = field(":key")
-            .filter(|it| **it != NIL)
-            .map(key_text)
-            .transpose()?;
+        let named_key = unless_nil(":key").map(key_text).transpose()?;
         let position = self.history.source_lines.len() as u64;
         self.history.source_lines.push(line);
         let outcome = match word(":type")? {
@@ -148,12 +144,8 @@ impl<'a> Import<'a> {
                     time: word(":time").ok().and_then(|it| it.parse().ok()),
                 };
                 self.notes.invoked(fields, invocation.time, line);
-                return self.invoke(
-                    process,
-                    invocation,
-                    field(":value").unwrap_or(&NIL),
-                    position,
-                );
+                let value = field(":value").unwrap_or(&NIL);
+                return self.invoke(process, invocation, value, position);
             }
             ":ok" => Outcome::Ok,
             ":fail" => Outcome::Failed,
@@ -186,16 +178,14 @@ impl<'a> Import<'a> {
                 Action::Read { .. } | Action::Transaction { .. }
             )
         {
-            let (key, action) = action(
-                &invocation,
-                field(":value").ok_or("a result needs `:value`")?,
-            )?;
+            let value = field(":value").ok_or("a result needs `:value`")?;
+            let (key, action) = action(&invocation, value)?;
             if key != operation.key {
                 return Err("the result has another key than its invocation; a read of key 1 is invoked as [1 nil]".to_owned());
             }
             operation.action = action;
         } else if outcome == Outcome::Ok
-            && let Some(value) = field(":value").filter(|it| **it != NIL)
+            && let Some(value) = unless_nil(":value")
             && let Ok((key, action)) = action(&invocation, value)
             && key == operation.key
         {
@@ -239,10 +229,8 @@ impl<'a> Import<'a> {
         while let Some(operation) = self.recent.pop_front_if(|it| is_complete(it)) {
             if let Action::Transaction { ops } = &operation.action {
                 let line = self.history.source_line(operation.begin_us).unwrap_or(1);
-                self.history
-                    .transactions
-                    .admit(ops)
-                    .map_err(|problem| FormatError { line, problem })?;
+                let admitted = self.history.transactions.admit(ops);
+                admitted.map_err(|problem| FormatError { line, problem })?;
             }
             // To the checkers, absence is the value that a register has before its first write.
             let initial = self.history.initial_value.clone();

@@ -110,21 +110,16 @@ impl Register {
                 .max_by_key(|(_, it)| it.begin_us)
                 .map(|(index, _)| index)
         };
-        let is_written = seen == ABSENT
-            || self
-                .entries
-                .iter()
-                .any(|it| it.may_write() && it.value() == seen && it.begin_us <= stuck.end_us);
-        let anomaly = if is_written {
+        let wrote =
+            |it: &Entry| it.may_write() && it.value() == seen && it.begin_us <= stuck.end_us;
+        let anomaly = if seen == ABSENT || self.entries.iter().any(wrote) {
             Anomaly::StaleRead
         } else {
             Anomaly::PhantomValue
         };
         let shown = [last_with(true), last_with(false), Some(index)];
-        Findings::from([(
-            anomaly,
-            (stuck.begin_us, shown.into_iter().flatten().collect()),
-        )])
+        let shown = shown.into_iter().flatten().collect();
+        Findings::from([(anomaly, (stuck.begin_us, shown))])
     }
 }
 
@@ -218,8 +213,7 @@ impl<'a> Check<'a> {
         if entry.kind != Kind::Cas || entry.outcome != Outcome::Unknown {
             return None;
         }
-        let next = |value: &usize| self.versions[*value].next.map(|it| it as usize);
-        let values = std::iter::successors(Some(entry.value()), next);
+        let values = self.values_from(entry.value());
         values.take(self.versions.len()).find_map(|value| {
             let swap = self.swap_to(value).filter(|it| self.entries[*it].is_ok());
             swap.or(self.versions[value].reads.map(|(first, _)| first as usize))
@@ -235,12 +229,9 @@ impl<'a> Check<'a> {
             let swaps = std::iter::successors(self.swap_to(*value), earlier);
             let swaps: Vec<usize> = swaps.take(self.versions.len()).collect();
             let links = |swap: &usize| values.contains(&self.entries[*swap].old());
-            entries.extend(
-                swaps
-                    .iter()
-                    .position(links)
-                    .map_or(&[][..], |last| &swaps[..=last]),
-            );
+            if let Some(last) = swaps.iter().position(links) {
+                entries.extend(&swaps[..=last]);
+            }
         }
         entries.sort_unstable();
         entries.dedup();
@@ -267,6 +258,12 @@ impl<'a> Check<'a> {
             }
         }
         swaps
+    }
+
+    /// `value`, and those by which swaps have replaced it in turn.
+    fn values_from(&self, value: usize) -> impl Iterator<Item = usize> {
+        let next = |value: &usize| self.versions[*value].next.map(|it| it as usize);
+        std::iter::successors(Some(value), next)
     }
 
     /// The entry that wrote `value`, if it is a swap.
@@ -307,10 +304,8 @@ impl<'a> Check<'a> {
     }
 
     fn zone(&self, ends_first: usize, begins_last: usize) -> Zone {
-        let (end_us, begin_us) = (
-            self.entries[ends_first].latest_us(),
-            self.entries[begins_last].begin_us,
-        );
+        let end_us = self.entries[ends_first].latest_us();
+        let begin_us = self.entries[begins_last].begin_us;
         Zone {
             first_end: (end_us.into(), Some(ends_first)),
             last_begin: (begin_us.into(), Some(begins_last)),
@@ -393,8 +388,8 @@ impl<'a> Check<'a> {
     fn cycle(&mut self) {
         let mut is_in_chain = vec![false; self.versions.len()];
         for first in (0..self.versions.len()).filter(|it| self.swap_to(*it).is_none()) {
-            let next = |value: &usize| self.versions[*value].next.map(|it| it as usize);
-            std::iter::successors(Some(first), next).for_each(|it| is_in_chain[it] = true);
+            self.values_from(first)
+                .for_each(|it| is_in_chain[it] = true);
         }
         let mut values = 0..self.versions.len();
         let value = values.find(|it| self.versions[*it].is_certain && !is_in_chain[*it]);

@@ -99,7 +99,7 @@ impl History {
             if let Action::Send { value, .. } = &operation.action {
                 log.sends.insert(value, operation);
             }
-            if operation.outcome == Outcome::Ok {
+            if operation.is_ok() {
                 log.successes.push(operation);
             }
         }
@@ -192,10 +192,8 @@ impl<'a> Log<'a> {
     /// Each final poll must have all messages that were acknowledged or polled before it.
     fn check_final_polls(&self, findings: &mut Findings<'a>) {
         for last in &self.final_polls {
-            if let Some((send, _)) = self
-                .acknowledged_before(last)
-                .find(|(_, is_found)| !is_found)
-            {
+            let mut due = self.acknowledged_before(last);
+            if let Some((send, _)) = due.find(|(_, is_found)| !is_found) {
                 let lost = Finding::lost(send, last);
                 findings.0.entry(lost.anomaly).or_insert(lost);
             }
@@ -244,13 +242,10 @@ impl<'a> Log<'a> {
             let from = after.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
             let mut due = log.range::<&Offset, _>((from, Bound::Included(*highest)));
             if let Some((offset, value)) = due.find(|(offset, _)| !polled.contains(**offset)) {
-                let operations = self.sends.get(value).copied().into_iter().chain([poll]);
+                let send = self.sends.get(value).copied();
+                let operations: Vec<_> = send.into_iter().chain([poll]).collect();
                 let detail = || format!("the poll lacks {value} at offset {offset}");
-                findings.add(
-                    Anomaly::SkippedMessage,
-                    &operations.collect::<Vec<_>>(),
-                    detail,
-                );
+                findings.add(Anomaly::SkippedMessage, &operations, detail);
             }
         }
     }
@@ -279,7 +274,7 @@ impl<'a> Findings<'a> {
 
 /// Whether `operation` had succeeded when `poll` began.
 fn is_acknowledged(operation: &Operation, poll: &Operation) -> bool {
-    operation.outcome == Outcome::Ok && operation.end_us <= Some(poll.begin_us)
+    operation.is_ok() && operation.end_us <= Some(poll.begin_us)
 }
 
 /// The messages that an operation shows, with their offsets.

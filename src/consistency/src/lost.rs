@@ -9,7 +9,7 @@ use std::{collections::HashSet, mem::discriminant};
 pub(crate) use self::account::Account;
 pub use self::account::Losses;
 use crate::{
-    Action, Anomaly, ClientKind, History, ListAction, Operation, Outcome, Violation,
+    Action, Anomaly, ClientKind, History, ListAction, Operation, Violation,
     history::{Entry, Register},
 };
 
@@ -81,8 +81,7 @@ impl History {
     }
 
     pub(crate) fn answered_final_reads(&self) -> impl Iterator<Item = &Operation> {
-        let reads = self.final_reads.iter();
-        reads.filter(|it| it.outcome == Outcome::Ok)
+        self.final_reads.iter().filter(|it| it.is_ok())
     }
 
     /// One violation for each final read that lacks a write, the earliest write first. It has that write and the read.
@@ -151,16 +150,11 @@ impl History {
                 && register.text(it.value()).map(AsRef::as_ref) == read.action.value()
         };
         let mut account = Account::of(read);
-        account.add(
-            register.entries.iter().rev().any(can_be_last),
-            write.begin_us,
-            || {
-                self.violation(
-                    Anomaly::LostWrite,
-                    vec![self.operation(key, write), read.clone()],
-                )
-            },
-        );
+        let is_found = register.entries.iter().rev().any(can_be_last);
+        account.add(is_found, write.begin_us, || {
+            let operations = vec![self.operation(key, write), read.clone()];
+            self.violation(Anomaly::LostWrite, operations)
+        });
         Some(account)
     }
 }

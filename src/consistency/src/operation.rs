@@ -201,6 +201,11 @@ impl Operation {
         }
     }
 
+    /// Whether it took effect within its interval.
+    pub fn is_ok(&self) -> bool {
+        self.outcome == Outcome::Ok
+    }
+
     /// The node from which its result came.
     pub fn answerer(&self) -> &str {
         self.answered_by.as_ref().unwrap_or(&self.node)
@@ -208,27 +213,23 @@ impl Operation {
 
     /// Its client, node, action and outcome, without its key and times.
     pub fn summary(&self) -> String {
-        let client = self.client.map(|client| match self.node.as_str() {
-            // An imported history has no nodes.
-            "" => format!("process {client}"),
-            _ => format!("client {client} on "),
-        });
+        let client = self
+            .client
+            .map_or_default(|client| match self.node.as_str() {
+                // An imported history has no nodes.
+                "" => format!("process {client}"),
+                _ => format!("client {client} on "),
+            });
         let outcome = match self.outcome {
             Outcome::Ok => "ok",
             Outcome::Failed if self.mismatch => "found another value",
             Outcome::Failed => "failed",
             Outcome::Unknown => "unknown",
         };
-        let (client, node) = (client.unwrap_or_default(), &self.node);
-        let action = self.action.summary(self.outcome == Outcome::Ok);
-        let by = self
-            .answered_by
-            .as_ref()
-            .map(|it| format!(", answered by {it}"));
-        format!(
-            "{client}{node}: {action}, {outcome}{}",
-            by.unwrap_or_default()
-        )
+        let action = self.action.summary(self.is_ok());
+        let answerer = self.answered_by.as_ref();
+        let by = answerer.map_or_default(|it| format!(", answered by {it}"));
+        format!("{client}{}: {action}, {outcome}{by}", self.node)
     }
 
     /// The operation as its client would have recorded it if its node had crashed at `at_us`, which is after its begin.
@@ -284,10 +285,8 @@ impl Operation {
 
     /// Its key, or the first one of its transaction.
     pub(crate) fn first_key(&self) -> &SmolStr {
-        match &self.action {
-            Action::Transaction { ops } => ops.first().map_or(&self.key, ListAction::key),
-            _ => &self.key,
-        }
+        let first = self.action.parts().first();
+        first.map_or(&self.key, ListAction::key)
     }
 }
 
@@ -314,6 +313,14 @@ impl Action {
             | Self::Enqueue { value } => Some(value),
             Self::Read { value } | Self::Dequeue { value } => value.as_deref(),
             Self::Transaction { .. } | Self::Poll { .. } | Self::Delete => None,
+        }
+    }
+
+    /// The parts of a transaction; any other action has none.
+    pub(crate) fn parts(&self) -> &[ListAction] {
+        match self {
+            Self::Transaction { ops } => ops,
+            _ => &[],
         }
     }
 

@@ -86,10 +86,8 @@ impl<'a> Drained<'a> {
     fn is_explained(&self) -> bool {
         let mut takers = self.taking_until_us.clone();
         takers.sort_unstable();
-        self.missing
-            .iter()
-            .rev()
-            .all(|it| takers.pop() >= Some(it.enqueue.begin_us))
+        let mut latest_first = self.missing.iter().rev();
+        latest_first.all(|it| takers.pop() >= Some(it.enqueue.begin_us))
     }
 }
 
@@ -99,11 +97,7 @@ struct Successes<'a>(HashMap<&'a str, Vec<u64>>);
 impl<'a> Successes<'a> {
     fn of(history: &'a History) -> Self {
         let mut nodes: HashMap<&str, Vec<u64>> = HashMap::new();
-        for it in history
-            .of_logs
-            .iter()
-            .filter(|it| it.outcome == Outcome::Ok)
-        {
+        for it in history.of_logs.iter().filter(|it| it.is_ok()) {
             nodes.entry(&it.node).or_default().push(it.begin_us);
         }
         for times in nodes.values_mut() {
@@ -127,10 +121,8 @@ impl<'a> Successes<'a> {
 impl History {
     /// The names of the queues that may have got a message.
     pub fn queues(&self) -> impl Iterator<Item = &str> {
-        self.enqueues()
-            .map(|it| it.key.as_str())
-            .collect::<BTreeSet<_>>()
-            .into_iter()
+        let names: BTreeSet<&str> = self.enqueues().map(|it| it.key.as_str()).collect();
+        names.into_iter()
     }
 
     /// The first message of a queue that is doubled, the first that was refused, and the first that is invented.
@@ -150,10 +142,8 @@ impl History {
                 _ if earlier.is_some() => Anomaly::DoubledWrite,
                 _ => continue,
             };
-            found
-                .entry(anomaly)
-                .or_insert(([enqueue, earlier, Some(dequeue)], 0_usize))
-                .1 += 1;
+            let operations = [enqueue, earlier, Some(dequeue)];
+            found.entry(anomaly).or_insert((operations, 0_usize)).1 += 1;
         }
         found
             .into_iter()
@@ -200,10 +190,8 @@ impl History {
 
     pub(crate) fn gap_of_queues(&self) -> Option<Gap> {
         let since_us = self.last_change_us();
-        (!self
-            .deliveries()
-            .any(|it| it.client.is_some() && it.begin_us >= since_us))
-        .then_some(Gap::NoDelivery)
+        let is_recent = |it: &Operation| it.client.is_some() && it.begin_us >= since_us;
+        (!self.deliveries().any(is_recent)).then_some(Gap::NoDelivery)
     }
 
     pub(crate) fn accounts_of_queues(&self) -> impl Iterator<Item = Account<'_>> {
@@ -235,8 +223,8 @@ impl History {
         let sharing = Sharing::of(self, &delivered);
         let is_apart = verdict == Verdict::Pass || sharing.are_independent();
         let (mut lasts, mut drained) = (HashMap::new(), HashSet::new());
-        for it in &self.final_reads {
-            if it.action.is_of_queue() && it.outcome == Outcome::Ok {
+        for it in self.answered_final_reads() {
+            if it.action.is_of_queue() {
                 lasts.extend([Some(&it.node), None].map(|node| ((&it.key, node), it)));
                 drained.insert(sharing.group(it));
             }
@@ -304,9 +292,8 @@ impl History {
     }
 
     fn deliveries(&self) -> impl Iterator<Item = &Operation> {
-        self.of_logs.iter().chain(&self.final_reads).filter(|it| {
-            it.outcome == Outcome::Ok && matches!(it.action, Action::Dequeue { value: Some(_) })
-        })
+        let all = self.of_logs.iter().chain(&self.final_reads);
+        all.filter(|it| it.is_ok() && matches!(it.action, Action::Dequeue { value: Some(_) }))
     }
 }
 

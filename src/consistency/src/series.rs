@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::{
     History, Outcome,
-    history::{Call, Entry, NEVER},
+    history::{Call, NEVER},
 };
 
 /// Intervals last up to a second. A short history has shorter ones, so that a short outage shows.
@@ -32,25 +32,15 @@ pub struct Interval {
 impl History {
     /// Each interval from its first operation to its last, for each node.
     pub fn intervals(&self) -> impl Iterator<Item = (&str, Interval)> {
-        let calls = || {
-            self.keys
-                .values()
-                .flat_map(|it| &it.entries)
-                .map(Entry::call)
-                .chain(self.other_calls())
+        let time_us = |it: Call| match it.end_us {
+            NEVER => it.begin_us,
+            end_us => end_us,
         };
-        let time_us = |it: Call| {
-            if it.end_us == NEVER {
-                it.begin_us
-            } else {
-                it.end_us
-            }
-        };
-        let first_us = calls().map(|it| it.begin_us).min().unwrap_or(0);
-        let last_us = calls().map(time_us).max().unwrap_or(0);
+        let first_us = self.calls().map(|it| it.begin_us).min().unwrap_or(0);
+        let last_us = self.calls().map(time_us).max().unwrap_or(0);
         let length_us = ((last_us - first_us) / 100 / TENTH_US).clamp(1, 10) * TENTH_US;
         let mut intervals = foldhash::HashMap::<_, (Interval, Vec<u64>)>::default();
-        for call in calls() {
+        for call in self.calls() {
             let (interval, latencies) = intervals
                 .entry((call.node as usize, (time_us(call) - first_us) / length_us))
                 .or_default();
@@ -66,10 +56,8 @@ impl History {
             let (interval, mut latencies) = intervals.remove(&(node, number)).unwrap_or_default();
             latencies.sort_unstable();
             let percentile = |percent: usize| {
-                latencies
-                    .get(latencies.len() * percent / 100)
-                    .copied()
-                    .unwrap_or(0)
+                let rank = latencies.len() * percent / 100;
+                latencies.get(rank).copied().unwrap_or(0)
             };
             let begin_us = first_us + number * length_us;
             let interval = Interval {

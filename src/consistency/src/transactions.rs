@@ -19,13 +19,13 @@ use std::{collections::BTreeMap, fmt};
 pub use self::isolation::Isolation;
 pub(crate) use self::store::Transactions;
 use self::{
-    cycles::{Cycle, Rules},
+    cycles::Cycle,
     graph::{Dependency, Graph},
     isolation::Level,
     reads::Orders,
 };
 use crate::{
-    Action, Anomaly, Counts, Gap, History, ListAction, Operation, Outcome, Violation,
+    Anomaly, Counts, Gap, History, ListAction, Operation, Outcome, Violation,
     coverage::{COMMITS_MIN, CONFLICTS_MIN},
     lost::Account,
 };
@@ -57,7 +57,7 @@ impl History {
             report.violations.push(self.explain_finding(finding));
             report.counts.insert(finding.anomaly, *count);
         }
-        let forbidden = graph.cycles(Rules::of(isolation), |weaker| weaker.is_within(isolation));
+        let forbidden = graph.cycles(isolation);
         for (cycle, count) in &forbidden {
             report.violations.push(self.explain_cycle(cycle));
             report.counts.insert(cycle.anomaly(), *count);
@@ -85,12 +85,8 @@ impl History {
 
     pub(crate) fn accounts_of_lists(&self) -> impl Iterator<Item = Account<'_>> {
         self.answered_final_reads().flat_map(move |read| {
-            let ops = match &read.action {
-                Action::Transaction { ops } => &ops[..],
-                _ => &[],
-            };
-            ops.iter()
-                .filter_map(move |op| self.account_of_list(read, op))
+            let ops = read.action.parts().iter();
+            ops.filter_map(move |op| self.account_of_list(read, op))
         })
     }
 
@@ -162,7 +158,7 @@ fn strongest<'a>(
     levels.into_iter().find(|it| {
         (graph.lost_updates.is_none() || it.level == Level::ReadCommitted)
             && !known.clone().any(|cycle| cycle.rules.is_within(*it))
-            && !graph.has_cycle(Rules::of(*it))
+            && !graph.has_cycle(*it)
     })
 }
 

@@ -176,8 +176,7 @@ impl Violation {
 /// The alternate form (`{:#}`) leaves out the faults.
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let term = self.term.as_ref().map(|it| format!(" ({it})"));
-        let term = term.unwrap_or_default();
+        let term = self.term.as_ref().map_or_default(|it| format!(" ({it})"));
         if self.reasons.is_empty() {
             let (name, meaning) = self.anomaly.texts();
             let key = self.quoted_once(format!("{:?}", self.key));

@@ -244,12 +244,8 @@ impl Search {
         self.candidates.sort_unstable_by_key(|at| all[*at].end_us);
         self.steps += 10 * self.candidates.len() as u64;
         self.tasks.push(Task::Widen { by_us, may_set });
-        self.tasks.extend(
-            self.candidates
-                .iter()
-                .rev()
-                .map(|at| Task::Make(Move::Required(*at))),
-        );
+        let moves = self.candidates.iter().rev().map(|at| Move::Required(*at));
+        self.tasks.extend(moves.map(Task::Make));
     }
 
     fn widen(&mut self, by_us: u64, may_set: bool) {
@@ -257,10 +253,8 @@ impl Search {
         for (at, it) in self.optional.iter().enumerate().rev() {
             self.steps += 1;
             if fits(it.effect, self.value, may_set)
-                && it
-                    .begins_us
-                    .get(it.used)
-                    .is_some_and(|begin_us| *begin_us <= by_us)
+                && let Some(begin_us) = it.begins_us.get(it.used)
+                && *begin_us <= by_us
             {
                 self.steps += 10;
                 self.tasks.push(Task::Make(Move::Optional(at)));
@@ -287,17 +281,11 @@ impl Search {
         self.tasks.push(Task::Undo(made, self.value));
         let effect = match made {
             Move::Required(at) => {
-                let Required {
-                    previous,
-                    next,
-                    mark,
-                    effect,
-                    ..
-                } = self.required[at];
+                let Required { previous, next, .. } = self.required[at];
                 self.required[previous].next = next;
                 self.required[next].previous = previous;
-                self.performed ^= mark;
-                effect
+                self.performed ^= self.required[at].mark;
+                self.required[at].effect
             }
             Move::Optional(optional) => {
                 let it = &mut self.optional[optional];
@@ -322,15 +310,10 @@ impl Search {
         self.value = value;
         match made {
             Move::Required(at) => {
-                let Required {
-                    previous,
-                    next,
-                    mark,
-                    ..
-                } = self.required[at];
+                let Required { previous, next, .. } = self.required[at];
                 self.required[previous].next = at;
                 self.required[next].previous = at;
-                self.performed ^= mark;
+                self.performed ^= self.required[at].mark;
             }
             Move::Optional(at) => {
                 if let Some(last) = self.last_use {

@@ -74,14 +74,9 @@ impl<'a> Account<'a> {
 
 impl fmt::Display for Losses {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            lost,
-            acknowledged,
-            node,
-            ..
-        } = self;
+        let node = &self.node;
         let write = &self.first.operations[0];
-        write!(f, "{lost} of {acknowledged} acknowledged ")?;
+        write!(f, "{} of {} acknowledged ", self.lost, self.acknowledged)?;
         match write.action {
             Action::Enqueue { .. } => write!(
                 f,

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use super::message;
-use crate::{History, Operation, Outcome};
+use crate::{History, Operation};
 
 /// Nodes of one queue do not take so many turns in accepting messages, and then each deliver only their own. A failover is one turn.
 const TURNS_MIN: usize = 10;
@@ -26,7 +26,7 @@ impl<'a> Sharing<'a> {
         let (mut enqueues, mut queues) = (HashMap::new(), HashMap::new());
         for it in history.enqueues() {
             enqueues.insert(message(it), it);
-            if it.outcome == Outcome::Ok {
+            if it.is_ok() {
                 let (latest, turns) = queues.entry(&it.key).or_insert((&it.node, 0));
                 *turns += usize::from(delivered.contains(&message(it)) && **latest != it.node);
                 *latest = &it.node;

@@ -41,10 +41,6 @@ impl Rules {
         Self(Isolation::STRICTLY_SERIALIZABLE),
     ];
 
-    pub(super) fn of(isolation: Isolation) -> Self {
-        Self(isolation)
-    }
-
     /// Whether `isolation` forbids all cycles that count under these rules.
     pub(super) fn is_within(self, isolation: Isolation) -> bool {
         self.0.level <= isolation.level && self.0.order <= isolation.order
@@ -73,23 +69,20 @@ impl Rules {
 }
 
 impl Graph {
-    pub(super) fn has_cycle(&self, rules: Rules) -> bool {
-        self.components(rules).iter().any(|it| *it != ACYCLIC)
+    pub(super) fn has_cycle(&self, isolation: Isolation) -> bool {
+        let components = self.components(Rules(isolation));
+        components.iter().any(|it| *it != ACYCLIC)
     }
 
-    /// If there are cycles under `rules`: the shortest one of each kind that the `searched` rules give, and the number found. Those of weaker rules come first.
-    pub(super) fn cycles(
-        &self,
-        rules: Rules,
-        searched: impl Fn(Rules) -> bool,
-    ) -> Vec<(Cycle, usize)> {
-        if !self.has_cycle(rules) {
+    /// Of the cycles that `isolation` forbids, the shortest one of each kind, and the number found. Those of weaker rules come first.
+    pub(super) fn cycles(&self, isolation: Isolation) -> Vec<(Cycle, usize)> {
+        if !self.has_cycle(isolation) {
             return Vec::new();
         }
         let mut found = BTreeMap::<Anomaly, (usize, Cycle, usize)>::new();
-        for (rank, rules) in Rules::ALL.into_iter().enumerate() {
-            let cycles = searched(rules).then(|| Search::new(self, rules).all());
-            for cycle in cycles.into_iter().flatten() {
+        let searched = Rules::ALL.into_iter().filter(|it| it.is_within(isolation));
+        for (rank, rules) in searched.enumerate() {
+            for cycle in Search::new(self, rules).all() {
                 let slot = found.entry(cycle.anomaly());
                 let (first_rank, best, count) = slot.or_insert_with(|| (rank, cycle.clone(), 0));
                 // Stronger rules find the same cycles again.

@@ -48,11 +48,8 @@ impl History {
 
     pub(super) fn explain_cycle(&self, cycle: &Cycle) -> Violation {
         let mut steps = cycle.steps.clone();
-        let begin_us = |index: &usize| {
-            self.transactions.all[steps[*index].0 as usize]
-                .call
-                .begin_us
-        };
+        let all = &self.transactions.all;
+        let begin_us = |index: &usize| all[steps[*index].0 as usize].call.begin_us;
         let earliest = (0..steps.len()).min_by_key(begin_us);
         steps.rotate_left(earliest.unwrap_or_default());
         steps.truncate(KEPT_MAX);
@@ -102,11 +99,8 @@ pub(super) fn only_key(read: &Operation, key: &str) -> Operation {
 
 /// The results of the reads of `key`.
 fn read_of<'a>(operation: &'a Operation, key: &'a str) -> impl Iterator<Item = &'a [SmolStr]> {
-    let ops = match &operation.action {
-        Action::Transaction { ops } => &ops[..],
-        _ => &[],
-    };
-    ops.iter().filter_map(move |op| match op {
+    let ops = operation.action.parts().iter();
+    ops.filter_map(move |op| match op {
         ListAction::Read { key: own, value } if own == key => Some(&value[..]),
         _ => None,
     })

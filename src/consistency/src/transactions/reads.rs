@@ -1,9 +1,9 @@
 //! Checks each read by itself, and finds the order of the values of each key.
 
-use std::{borrow::Cow, collections::BTreeMap};
+use std::{borrow::Cow, collections::BTreeMap, iter};
 
 use super::store::{Effect, Part, Transactions, appends};
-use crate::{Action, Anomaly, History, ListAction, Outcome, history::small};
+use crate::{Anomaly, History, ListAction, Outcome, history::small};
 
 /// The number of a value that only a final read has.
 const UNKNOWN: u32 = u32::MAX;
@@ -167,13 +167,9 @@ fn of_transactions(store: &Transactions) -> impl Iterator<Item = Read<'_>> {
 
 fn final_reads(history: &History) -> impl Iterator<Item = Read<'_>> {
     let all = history.final_reads.iter().enumerate();
-    let ops = all.filter_map(|(index, read)| match &read.action {
-        Action::Transaction { ops } if read.outcome == Outcome::Ok => {
-            Some(ops.iter().map(move |op| (index, op)))
-        }
-        _ => None,
-    });
-    ops.flatten().filter_map(|(index, op)| {
+    let answered = all.filter(|(_, read)| read.is_ok());
+    let ops = answered.flat_map(|(index, read)| iter::repeat(index).zip(read.action.parts()));
+    ops.filter_map(|(index, op)| {
         let ListAction::Read { key, value } = op else {
             return None;
         };

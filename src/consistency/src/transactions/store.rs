@@ -94,10 +94,8 @@ impl Transactions {
     pub(super) fn conflicts(&self) -> u64 {
         // For each key, the last end of a transaction with it, and of one that appends.
         let mut until_us = vec![(0, 0); self.lists.len()];
-        let ended = self
-            .all
-            .iter()
-            .filter(|it| it.call.outcome != Outcome::Unknown);
+        let all = self.all.iter();
+        let ended = all.filter(|it| it.call.outcome != Outcome::Unknown);
         let conflicting = ended.filter(|it| {
             let parts = || {
                 self.parts(it)

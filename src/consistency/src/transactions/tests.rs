@@ -5,7 +5,7 @@ mod oracle;
 use smol_str::SmolStr;
 
 use super::*;
-use crate::Operation;
+use crate::{Action, Operation};
 
 /// Transactions between `;`. Each has its client, begin and end, then its parts, as in `1 0 9: x+a y=b,c`.
 ///
