@@ -313,7 +313,7 @@ impl AppFile {
     /// Both names. An entry for a node that a cluster lacks is no error, since other clusters may have it.
     #[doc(hidden)]
     pub fn check_node_name(&self, node: &NodeName) -> Result<(), String> {
-        let entries = || self.with_kinds().flat_map(|(_, it)| it.node_values.keys());
+        let entries = || self.all_kinds().flat_map(|it| it.node_values.keys());
         let misspelt = entries().find(|entry| is_misspelling(entry.as_str(), node.as_str()));
         match misspelt {
             Some(entry) if entries().all(|entry| entry != node) => Err(format!(
@@ -343,7 +343,7 @@ impl AppFile {
 
     /// The values of all secrets that are set.
     pub fn secrets(&self) -> Vec<String> {
-        let variables = self.with_kinds().flat_map(|(_, it)| it.secrets.values());
+        let variables = self.all_kinds().flat_map(|it| it.secrets.values());
         variables
             .filter_map(|variable| process_variable(variable))
             .collect()
@@ -385,7 +385,7 @@ impl AppFile {
         let args = self.args.iter();
         let args = args.map(|(Argument::One(text) | Argument::Words(text))| text);
         let texts = files.chain(args).chain(self.env.values());
-        let mut used = texts.flat_map(|text| template::variables_in(text).unwrap_or_default());
+        let mut used = variables_in(texts.map(String::as_str));
         used.any(|used| used.strip_prefix("values.") == Some(name))
     }
 
@@ -395,8 +395,7 @@ impl AppFile {
     }
 
     pub(crate) fn uses_shared_folder(&self) -> bool {
-        self.written.mentions("node.shared")
-            && self.ports.iter().all(|it| it.endpoint.as_str() != "shared")
+        self.written.mentions("node.shared") && !self.has_port("shared")
     }
 
     /// The binding that it selects: code for the steps that a file cannot describe.
@@ -406,7 +405,7 @@ impl AppFile {
 
     /// Whether it or one of its kinds has a `[client]` table.
     pub fn has_client(&self) -> bool {
-        self.with_kinds().any(|(_, file)| file.client.is_some())
+        self.all_kinds().any(|file| file.client.is_some())
     }
 
     /// Whether it or one of its kinds defines `roles.leader`.
@@ -416,8 +415,7 @@ impl AppFile {
 
     /// The time limit of its slowest watch or probe, if it sets any.
     pub fn answer_within(&self) -> Option<Duration> {
-        let files = self.with_kinds().map(|(_, file)| file);
-        let limits = files.flat_map(|file| {
+        let limits = self.all_kinds().flat_map(|file| {
             let watches = file.watch.iter().map(|(_, it)| it.answer_within);
             watches.chain([file.probe_within()])
         });
@@ -437,9 +435,7 @@ impl AppFile {
     /// The longest interval between polls that it or one of its kinds sets.
     #[doc(hidden)]
     pub fn watch_every(&self) -> Option<Duration> {
-        self.with_kinds()
-            .filter_map(|(_, file)| file.watch_every)
-            .max()
+        self.all_kinds().filter_map(|file| file.watch_every).max()
     }
 
     /// The programs that must be on this machine to initialise and run a node without its image.
@@ -466,17 +462,13 @@ impl AppFile {
     /// The longest `answer_within` of the file and its kinds.
     #[doc(hidden)]
     pub fn stated_answer_within(&self) -> Option<Duration> {
-        self.with_kinds()
-            .filter_map(|(_, it)| it.answer_within)
-            .max()
+        self.all_kinds().filter_map(|it| it.answer_within).max()
     }
 
     /// The same for `ready_within`.
     #[doc(hidden)]
     pub fn stated_ready_within(&self) -> Option<Duration> {
-        self.with_kinds()
-            .filter_map(|(_, it)| it.ready_within)
-            .max()
+        self.all_kinds().filter_map(|it| it.ready_within).max()
     }
 
     /// The ports of a node.
@@ -499,15 +491,38 @@ impl AppFile {
     }
 }
 
+/// The variables that `templates` use, such as `node.name`. An invalid template uses none.
+fn variables_in<'a>(templates: impl IntoIterator<Item = &'a str>) -> impl Iterator<Item = String> {
+    let templates = templates.into_iter();
+    templates.flat_map(|text| template::variables_in(text).unwrap_or_default())
+}
+
+/// Whether one of `templates` uses the variable `name`, or a member of it.
+fn uses(templates: &[&str], name: &str) -> bool {
+    variables_in(templates.iter().copied()).any(|used| used.split('.').next() == Some(name))
+}
+
 /// The names of the results of `setup` that `request` uses.
 pub(crate) fn results_in(request: &Request) -> Vec<String> {
-    let templates = request.templates().into_iter();
-    let paths = templates.flat_map(|text| template::variables_in(text).unwrap_or_default());
+    let paths = variables_in(request.templates());
     let names = paths.filter_map(|path| match path.split('.').collect::<Vec<_>>()[..] {
         [SETUP, name, ..] => Some(name.to_owned()),
         _ => None,
     });
     names.collect()
+}
+
+/// Each of `values`, and all values within their arrays and tables.
+fn with_nested<'a>(
+    values: impl Iterator<Item = &'a toml::Value>,
+) -> impl Iterator<Item = &'a toml::Value> {
+    let mut open: Vec<_> = values.collect();
+    std::iter::from_fn(move || {
+        let value = open.pop()?;
+        open.extend(value.as_array().into_iter().flatten());
+        open.extend(value.as_table().into_iter().flat_map(toml::Table::values));
+        Some(value)
+    })
 }
 
 /// A program with a slash is relative to `folder`; any other is searched on `PATH`.

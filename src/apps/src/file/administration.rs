@@ -29,7 +29,7 @@ pub(crate) struct Membership {
 impl AppFile {
     /// The faults of all its kinds, each with whether it lasts until it is healed.
     pub fn faults(&self) -> BTreeMap<&str, bool> {
-        let faults = self.with_kinds().flat_map(|(_, file)| &file.faults);
+        let faults = self.all_kinds().flat_map(|file| &file.faults);
         faults
             .map(|(name, it)| (name.as_str(), it.heal.is_some()))
             .collect()
@@ -56,6 +56,6 @@ impl AppFile {
 
     /// Whether it or one of its kinds has `[membership]`.
     pub fn has_membership(&self) -> bool {
-        self.with_kinds().any(|(_, file)| file.membership.is_some())
+        self.all_kinds().any(|file| file.membership.is_some())
     }
 }

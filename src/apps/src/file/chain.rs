@@ -52,7 +52,7 @@ impl AppFile {
     pub fn is_beside_chain(&self, kind: Option<&KindName>) -> bool {
         let serves = |file: &Self| match self.chain {
             Some(_) => file.chain.is_some(),
-            None => file.ports.iter().any(|it| it.endpoint.as_str() == HTTP),
+            None => file.has_port(HTTP),
         };
         let has_chain = self.chain.is_some() || self.binding.is_some() && serves(self);
         let of_kind = self.with_kinds().find(|(it, _)| *it == kind);
@@ -104,10 +104,14 @@ impl ChainTable {
 
     /// Whether it can give the transactions of a block. Only a run shows that for a `block` whose filter computes its result.
     pub fn may_list_transactions(&self) -> bool {
-        let filter = self.block.filter.as_ref();
-        let keys = filter.and_then(|it| it.selection.as_ref()?.keys.as_ref());
-        self.transactions.is_some()
-            || keys.is_none_or(|keys| keys.iter().any(|it| it == "transactions"))
+        let lists_them = |keys: &[String]| keys.iter().any(|it| it == "transactions");
+        self.transactions.is_some() || self.block_keys().is_none_or(lists_them)
+    }
+
+    /// The keys that `block` gives, if its filter shows them.
+    pub(crate) fn block_keys(&self) -> Option<&[String]> {
+        let selection = self.block.filter.as_ref()?.selection.as_ref()?;
+        selection.keys.as_deref()
     }
 
     /// Whether it has `peers`.

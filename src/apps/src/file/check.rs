@@ -115,7 +115,7 @@ impl<'a> Checker<'a> {
     ) -> Self {
         let mut checker = self.clone();
         checker.known = Vocabulary::of(raw);
-        checker.has_driver = raw.client.iter().any(|it| it.get_ref().driver.is_some());
+        checker.has_driver = raw.client.iter().any(|it| it.driver.is_some());
         checker.kind.clone_from(&own.kind);
         checker.known.outputs.clone_from(&own.outputs);
         checker.variables = sample::variables(raw, own, neighbours, has_outputs);
@@ -156,6 +156,8 @@ impl<'a> Checker<'a> {
         });
         let nodes = raw.nodes.iter();
         let node_values = nodes.map(|(node, own)| (node.clone(), sample::table(&own.values)));
+        let needs = neighbours.needs.iter();
+        let needed_nodes = needs.map(|(name, it)| (name.clone(), it.nodes.clone()));
         let roles = raw.roles.iter();
         let is_https = own.ports.iter().any(|port| port.scheme == "https");
         let within = raw.answer_within;
@@ -226,7 +228,7 @@ impl<'a> Checker<'a> {
             node_values: node_values.collect(),
             secrets: self.secrets(raw)?,
             needs: self.needs(raw)?,
-            needed_nodes: neighbours.needed_nodes(),
+            needed_nodes: needed_nodes.collect(),
             ports: own.ports,
             phrases: Vec::new(),
             known: later.known.clone(),
@@ -251,7 +253,7 @@ impl<'a> Checker<'a> {
     }
 
     fn argument(&self, raw: &Spanned<RawArgument>) -> Checked<Argument> {
-        self.template(raw.get_ref().text(), &raw.span(), Scope::CommandLine)?;
+        self.template(raw.text(), &raw.span(), Scope::CommandLine)?;
         Ok(match raw.get_ref() {
             RawArgument::One(text) => Argument::One(text.clone()),
             RawArgument::Words { words } => {
@@ -419,7 +421,7 @@ impl<'a> Checker<'a> {
     fn secrets(&self, raw: &RawFile) -> Checked<BTreeMap<String, String>> {
         let mut secrets = BTreeMap::new();
         for (name, text) in &raw.secrets {
-            let variable = text.get_ref().strip_prefix("env(");
+            let variable = text.strip_prefix("env(");
             let variable = variable.and_then(|rest| rest.strip_suffix(')'));
             // The value may be the secret itself.
             let invalid = || {

@@ -163,7 +163,7 @@ impl RawFile {
             {
                 let mut fields = kind.get_ref().clone();
                 if merged.contains_key("ready") && !own.contains_key("ready") {
-                    fields.ready.clone_from(&base.get_ref().ready);
+                    fields.ready.clone_from(&base.ready);
                 }
                 fields.inherit_keys(base.get_ref(), own, merged);
                 *kind = Spanned::new(kind.span(), fields);

@@ -134,7 +134,7 @@ impl AppFile {
     }
 
     fn each_client(&self, has: impl Fn(&KeyAccess) -> bool) -> bool {
-        let mut clients = self.with_kinds().filter_map(|(_, it)| it.client.as_ref());
+        let mut clients = self.all_kinds().filter_map(|it| it.client.as_ref());
         self.has_client() && clients.all(has)
     }
 }

@@ -67,14 +67,15 @@ impl AppFile {
 
     /// The names of the roles of all its kinds, each once.
     pub fn roles(&self) -> impl Iterator<Item = &str> {
-        let files = self.with_kinds();
-        let roles = files.flat_map(|(_, file)| file.roles.keys().map(String::as_str));
+        let roles = self
+            .all_kinds()
+            .flat_map(|file| file.roles.keys().map(String::as_str));
         roles.collect::<BTreeSet<_>>().into_iter()
     }
 
     /// The condition under which `node` has `role`, if a kind defines that.
     pub fn role_condition(&self, role: &str, node: &NodeName) -> Option<Condition> {
-        let template = self.with_kinds().find_map(|(_, it)| it.roles.get(role))?;
+        let template = self.all_kinds().find_map(|it| it.roles.get(role))?;
         leader_condition(node.as_str(), template)
     }
 
@@ -110,6 +111,11 @@ impl AppFile {
     pub fn with_kinds(&self) -> impl Iterator<Item = (Option<&KindName>, &Self)> {
         let kinds = self.kinds.iter().map(|(kind, file)| (Some(kind), &**file));
         std::iter::once((None, self)).chain(kinds)
+    }
+
+    /// The same without the names of the kinds.
+    pub(crate) fn all_kinds(&self) -> impl Iterator<Item = &Self> {
+        self.with_kinds().map(|(_, file)| file)
     }
 
     /// The request that `find` gives, in the form that each kind has. `name` is for messages.

@@ -64,7 +64,7 @@ impl AppFile {
         });
         let found = found.map(|it| it.narrowed_to(value)).transpose()?;
         found.ok_or_else(|| {
-            let known = self.with_kinds().flat_map(|(_, file)| &file.watch);
+            let known = self.all_kinds().flat_map(|file| &file.watch);
             let mut known: Vec<&str> = known.map(|(name, _)| name.as_str()).collect();
             let mut seen = BTreeSet::new();
             known.retain(|name| seen.insert(*name));
@@ -100,13 +100,12 @@ impl AppFile {
     /// An unknown name, with the nearest known one.
     pub fn request(&self, text: &str) -> Result<Request, String> {
         if text.contains(' ') {
-            let ports = || self.with_kinds().flat_map(|(_, it)| &it.ports);
-            let has_port = |name: &str| ports().any(|it| it.endpoint.as_str() == name);
+            let has_port = |name: &str| self.port_names().any(|it| it == name);
             let mut request = Request::parse(text)?.for_ports(has_port);
             // A kind may be another release, with more methods.
             let mut checked = self
-                .with_kinds()
-                .map(|(_, it)| check_method(&request, it.protos.as_deref()));
+                .all_kinds()
+                .map(|it| check_method(&request, it.protos.as_deref()));
             checked
                 .next()
                 .unwrap_or(Ok(()))
@@ -118,14 +117,9 @@ impl AppFile {
         let name = format!("the request {text:?}");
         let found = self.request_by_kind(&name, |file| file.requests.get(text).cloned());
         found.ok_or_else(|| {
-            let known = self.with_kinds().flat_map(|(_, file)| file.requests.keys());
-            let help = suggest(
-                text,
-                known
-                    .map(String::as_str)
-                    .collect::<BTreeSet<_>>()
-                    .into_iter(),
-            );
+            let known = self.all_kinds().flat_map(|file| file.requests.keys());
+            let known: BTreeSet<_> = known.map(String::as_str).collect();
+            let help = suggest(text, known.into_iter());
             format!(
                 "the application {} does not name a request {text:?}; {help}",
                 self.name
@@ -181,10 +175,10 @@ impl AppFile {
     /// A file that is missing or too large, unless `init`, `setup` or a node may still write it.
     #[doc(hidden)]
     pub fn check_beside(&self, path: &str) -> Result<(), String> {
-        let may_write = |(_, file): (_, &Self)| {
+        let may_write = |file: &Self| {
             !file.init.is_empty() || !file.setup.is_empty() || file.written.hands_over(path)
         };
-        if self.with_kinds().any(may_write) {
+        if self.all_kinds().any(may_write) {
             return Ok(());
         }
         check_body(&self.folder.join(path))

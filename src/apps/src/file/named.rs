@@ -7,11 +7,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use toml::Value;
 use trellis_bootstrap::find_program;
 use trellis_requests::{Text, Variables, escape, template};
 
-use super::AppFile;
+use super::{AppFile, with_nested};
 
 /// The keys whose files a node reads at its start.
 const OF_START: [&str; 6] = ["program", "args", "env", "files", "values", "nodes"];
@@ -52,12 +51,8 @@ impl AppFile {
                 // In quotes, a name may have blanks.
                 let quoted = rest.split(['"', '\'', '\n']).next().unwrap_or_default();
                 let word = quoted.split([' ', '\t', '\r', ',', ';', ':', ')']).next();
-                paths.extend(
-                    [quoted]
-                        .into_iter()
-                        .chain(word)
-                        .map(|it| self.folder.join(it)),
-                );
+                paths.push(self.folder.join(quoted));
+                paths.extend(word.map(|it| self.folder.join(it)));
             }
         }
         let words = text.strip_prefix("run ").map(escape::words);
@@ -75,13 +70,10 @@ impl AppFile {
 
     fn paths_of_keys(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<PathBuf> {
         let mut found = Vec::new();
-        for (_, file) in self.with_kinds() {
+        for file in self.all_kinds() {
             found.extend(file.program.as_deref().and_then(find_program));
             let fields = file.written.fields.iter().filter(|(key, _)| is_wanted(key));
-            let mut values: Vec<&Value> = fields.map(|(_, value)| value).collect();
-            while let Some(value) = values.pop() {
-                values.extend(value.as_array().into_iter().flatten());
-                values.extend(value.as_table().into_iter().flat_map(toml::Table::values));
+            for value in with_nested(fields.map(|(_, value)| value)) {
                 found.extend(value.as_str().into_iter().flat_map(|it| file.paths_in(it)));
             }
         }

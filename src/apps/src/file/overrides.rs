@@ -45,7 +45,7 @@ impl AppFile {
         text: Option<&str>,
         has_config: bool,
     ) -> Result<bool, String> {
-        let files = || self.with_kinds().map(|(_, it)| it);
+        let files = || self.all_kinds();
         let name = path.strip_prefix(PREFIX);
         if let Some(file) = files().find(|it| name.is_some_and(|name| it.values.contains_key(name)))
         {

@@ -67,7 +67,7 @@ impl AppFile {
     #[doc(hidden)]
     pub fn recalled_by_requests(&self) -> BTreeMap<String, BTreeSet<String>> {
         let mut all = BTreeMap::<_, BTreeSet<_>>::new();
-        for (name, request) in self.with_kinds().flat_map(|(_, it)| &it.requests) {
+        for (name, request) in self.all_kinds().flat_map(|it| &it.requests) {
             for value in request.recalled() {
                 all.entry(name.clone()).or_default().insert(value);
             }

@@ -17,7 +17,7 @@ use trellis_settings::{FileVersion, deserialize_duration};
 pub(super) use self::{
     administration::{RawFault, RawMembership},
     chain_driver::RawChainDriver,
-    client::{CLIENT_TABLES, DRIVER_FLAGS, RawClient, RawDriver, RawLog, RawTransaction},
+    client::{CLIENT_TABLES, DRIVER_FLAGS, RawClient, RawDriver, RawLog},
 };
 pub(super) use super::spanned::Spanned;
 use crate::file::{promises::Promises, replica::ReplicaField};
@@ -441,7 +441,37 @@ impl RawChain {
     }
 }
 
+impl RawIdentity {
+    pub(super) fn values(&self) -> impl Iterator<Item = &Text> {
+        self.node.iter().chain(&self.network)
+    }
+}
+
+impl RawRequest {
+    /// The long form with the defaults of its other fields.
+    pub(super) fn long(
+        request: String,
+        headers: BTreeMap<String, String>,
+        body: Option<RawBody>,
+    ) -> Self {
+        Self::Long {
+            request,
+            headers,
+            body,
+            answer_within: None,
+            text: false,
+            stream: false,
+        }
+    }
+}
+
 impl RawFile {
+    /// The entries of `values`, and then those of single nodes.
+    pub(super) fn all_values(&self) -> impl Iterator<Item = (&String, &toml::Value)> {
+        let of_nodes = self.nodes.values().flat_map(|node| &node.values);
+        self.values.iter().chain(of_nodes)
+    }
+
     /// The names of the outputs of `init`.
     pub(super) fn outputs(&self) -> impl Iterator<Item = &String> {
         self.init.iter().filter_map(|init| match init.get_ref() {
@@ -470,14 +500,7 @@ impl Spanned<RawSetup> {
                 headers,
                 body,
                 ..
-            } => RawRequest::Long {
-                request,
-                headers,
-                body,
-                answer_within: None,
-                text: false,
-                stream: false,
-            },
+            } => RawRequest::long(request, headers, body),
         };
         Spanned::new(self.span(), request)
     }

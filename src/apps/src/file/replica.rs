@@ -40,7 +40,7 @@ impl ReplicaField {
 impl AppFile {
     /// Whether `[replica]` has this key.
     pub fn reports(&self, field: ReplicaField) -> bool {
-        let mut files = self.with_kinds();
-        files.any(|(_, file)| file.replica.contains_key(&field))
+        self.all_kinds()
+            .any(|file| file.replica.contains_key(&field))
     }
 }

@@ -1,6 +1,9 @@
 //! A value with its place in the file. Unlike that of `toml`, it has a JSON Schema.
 
-use std::{borrow::Cow, ops::Range};
+use std::{
+    borrow::Cow,
+    ops::{Deref, Range},
+};
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::Deserialize;
@@ -20,6 +23,14 @@ impl<T> Spanned<T> {
 
     pub(super) fn span(&self) -> Range<usize> {
         self.0.span()
+    }
+}
+
+impl<T> Deref for Spanned<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        self.get_ref()
     }
 }
 

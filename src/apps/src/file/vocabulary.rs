@@ -48,13 +48,11 @@ pub(super) struct Unknown {
 
 impl Vocabulary {
     pub(super) fn of(raw: &RawFile) -> Self {
-        let of_nodes = raw.nodes.values().flat_map(|node| node.values.keys());
         let needs = raw.needs.iter();
-        let clusters =
-            needs.filter(|(_, need)| need.get_ref().kinds().is_ok_and(|it| it.len() > 1));
+        let clusters = needs.filter(|(_, need)| need.kinds().is_ok_and(|it| it.len() > 1));
         Self {
             ports: raw.ports.keys().cloned().collect(),
-            values: raw.values.keys().chain(of_nodes).cloned().collect(),
+            values: raw.all_values().map(|(name, _)| name.clone()).collect(),
             secrets: raw.secrets.keys().cloned().collect(),
             needs: raw.needs.keys().cloned().collect(),
             clusters: clusters.map(|(name, _)| name.clone()).collect(),

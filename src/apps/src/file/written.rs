@@ -7,7 +7,7 @@ use sha2::{Digest as _, Sha256};
 use toml::{Table, Value};
 use trellis_domain::KindName;
 
-use super::{AppFile, Content, inheritance::Heir, source::Source};
+use super::{AppFile, Content, inheritance::Heir, source::Source, with_nested};
 
 /// The fields that decide how a node runs and how it is asked.
 #[derive(Clone, Default)]
@@ -52,8 +52,8 @@ impl AppFile {
             "reset",
         ];
         let fields = self
-            .with_kinds()
-            .map(|(_, it)| KEYS.map(|key| it.written.fields.get(key)));
+            .all_kinds()
+            .map(|it| KEYS.map(|key| it.written.fields.get(key)));
         // Another checkout has other scripts, and another build.
         let has_own_files = self
             .files_of_start()
@@ -61,19 +61,13 @@ impl AppFile {
             .any(|it| it.starts_with(&self.folder));
         let folder = self.folder.canonicalize().ok().filter(|_| has_own_files);
         // The owner has read the files with `from` once.
-        let contents = self.with_kinds().flat_map(|(_, it)| it.files.values());
+        let contents = self.all_kinds().flat_map(|it| it.files.values());
         let checksums = contents.map(|content| match content {
             Content::Template(text) => Sha256::digest(text),
             Content::Bytes(bytes, _) => Sha256::digest(bytes),
         });
-        format!(
-            "{:?}",
-            (
-                fields.collect::<Vec<_>>(),
-                checksums.collect::<Vec<_>>(),
-                folder
-            )
-        )
+        let start = (Vec::from_iter(fields), Vec::from_iter(checksums), folder);
+        format!("{start:?}")
     }
 }
 
@@ -164,15 +158,9 @@ fn implied_keys(merged: &Table, unmerged: &Table, kind: Option<&KindName>) -> BT
 /// Whether `test` holds for a template among the keys and values of `table`.
 fn has_template(table: &Table, test: &dyn Fn(&str) -> bool) -> bool {
     let holds = |text: &str| (text.contains("{{") || text.contains("{%")) && test(text);
-    let mut open: Vec<&Value> = table.values().collect();
-    while let Some(value) = open.pop() {
-        match value {
-            Value::String(text) if holds(text) => return true,
-            Value::Table(inner) if inner.keys().any(|key| holds(key)) => return true,
-            Value::Table(inner) => open.extend(inner.values()),
-            Value::Array(items) => open.extend(items),
-            _ => {}
-        }
-    }
-    false
+    with_nested(table.values()).any(|value| match value {
+        Value::String(text) => holds(text),
+        Value::Table(inner) => inner.keys().any(|key| holds(key)),
+        _ => false,
+    })
 }

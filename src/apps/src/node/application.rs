@@ -276,8 +276,7 @@ impl Application for FileApp {
 
     fn capabilities(&self) -> CapabilitySet {
         let all: CapabilitySet = Capability::ALL.into_iter().collect();
-        let mut files = self.file.with_kinds();
-        if files.any(|(_, file)| file.takes_overrides()) {
+        if self.file.all_kinds().any(AppFile::takes_overrides) {
             all
         } else {
             all.without(Capability::ConfigPatch)
@@ -351,7 +350,7 @@ impl Application for FileApp {
             return Ok(Probe::NotYet(seen));
         }
         if node.is_managed()
-            && let Err(seen) = client.starts().finish_start().await
+            && let Err(seen) = client.finish_start().await
         {
             return Ok(Probe::NotYet(seen));
         }

@@ -455,10 +455,3 @@ fn as_text(value: Value) -> String {
         other => other.to_string(),
     }
 }
-
-impl ChainBlock {
-    /// The inputs and outputs of its transactions, if the filter gives them.
-    pub fn transfers(&self) -> Option<&[transfers::ChainTransfer]> {
-        self.transfers.as_deref()
-    }
-}

@@ -42,7 +42,10 @@ use trellis_requests::{
 
 use crate::{
     file::{AppFile, LEADER, tls::TlsSource},
-    node::{cluster::ClusterState, keys::KeyConnection},
+    node::{
+        cluster::{ClusterState, NodeState},
+        keys::KeyConnection,
+    },
 };
 
 /// A request or command whose templates are rendered for one node.
@@ -73,8 +76,9 @@ pub struct NodeClient {
 /// Why the part at `pointer` of the answers to a `request` of a step is unknown, if its filter may have a misspelt key.
 fn misspelling(client: &NodeClient, request: &Request, pointer: &str) -> Option<String> {
     let value = ValueRef::at(pointer);
-    let spelling = &client.cluster.reader.spelling;
-    spelling.doubt(&request.key(), &value, "the request")
+    client
+        .spelling()
+        .doubt(&request.key(), &value, "the request")
 }
 
 impl NodeClient {
@@ -126,6 +130,16 @@ impl NodeClient {
     pub(super) fn own<'a>(&self, request: &'a Request) -> Result<&'a Request, RequestError> {
         let own = request.for_kind(self.node.kind.as_ref());
         own.map_err(|name| RequestError::OtherKind(name.to_owned()))
+    }
+
+    /// Reads or changes what the cluster keeps for its node.
+    pub(super) fn with_state<T>(&self, work: impl FnOnce(&mut NodeState) -> T) -> T {
+        self.cluster.with_node(self.node.name(), work)
+    }
+
+    /// What the answers in its cluster have shown about the keys that filters read.
+    pub(super) fn spelling(&self) -> &Spelling {
+        &self.cluster.reader.spelling
     }
 
     /// The node as it was when the client was made.
@@ -206,11 +220,8 @@ impl NodeClient {
             within,
         );
         let mut answer = read.await?;
-        if let Some(error) = self
-            .file
-            .error
-            .as_ref()
-            .filter(|_| answer.is_error_in_body())
+        if let Some(error) = &self.file.error
+            && answer.is_error_in_body()
             && let json::Value::Object(fields) = &mut answer.value
         {
             // Claims can read the error. Its other fields may only be placeholders.

@@ -55,20 +55,20 @@ pub(crate) struct ClusterState {
     pub(crate) driver_renewals: AtomicU64,
     pub(crate) methods: Opaque<Methods>,
     pub(crate) reader: ValueReader,
-    guess: Mutex<Guess>,
+    pub(crate) guess: Mutex<Guess>,
     /// Whether a response had the keys that the filter `error` reads, so that they are not misspelt.
     pub(crate) has_error_keys: AtomicBool,
-    missing_keys: Mutex<MissingKeys>,
+    pub(crate) missing_keys: Mutex<MissingKeys>,
     /// Held while one client finds out how a missing key is reported, so that the others need not.
     pub(crate) learning: tokio::sync::Mutex<()>,
     /// The time of the last response to a client whose status says that its error is temporary.
-    last_busy: Mutex<Option<Instant>>,
+    pub(crate) last_busy: Mutex<Option<Instant>>,
     /// The last value of `sequence`.
     pub(crate) sequence: AtomicU64,
     /// Whether each console that was tried ends at an error, by its command.
-    strict_consoles: Mutex<BTreeMap<String, bool>>,
+    pub(crate) strict_consoles: Mutex<BTreeMap<String, bool>>,
     /// The keys and values of the writes whose value looks like a refusal or like a missing key.
-    lookalikes: Mutex<BTreeSet<(String, String)>>,
+    pub(crate) lookalikes: Mutex<BTreeSet<(String, String)>>,
 }
 
 /// The state of a managed node.
@@ -116,14 +116,6 @@ impl ClusterState {
             strict_consoles: Mutex::default(),
             lookalikes: Mutex::default(),
         })
-    }
-
-    pub(crate) fn has_client(&self) -> bool {
-        self.file.has_client()
-    }
-
-    pub(crate) fn strict_consoles(&self) -> MutexGuard<'_, BTreeMap<String, bool>> {
-        self.strict_consoles.lock()
     }
 
     /// Links the nodes of `inventory` to this state.
@@ -204,22 +196,6 @@ impl ClusterState {
             .lock()
             .as_ref()
             .map(SharedInventory::snapshot)
-    }
-
-    pub(crate) fn lookalikes(&self) -> MutexGuard<'_, BTreeSet<(String, String)>> {
-        self.lookalikes.lock()
-    }
-
-    pub(crate) fn missing_keys(&self) -> MutexGuard<'_, MissingKeys> {
-        self.missing_keys.lock()
-    }
-
-    pub(crate) fn guess(&self) -> MutexGuard<'_, Guess> {
-        self.guess.lock()
-    }
-
-    pub(crate) fn last_busy(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.last_busy.lock()
     }
 
     pub(crate) fn release(&self) {

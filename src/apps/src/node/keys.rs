@@ -13,7 +13,7 @@ mod requests;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use node_http::Connections;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use trellis_clock::timeout;
 use trellis_consistency::{Action, ClientKind};
 use trellis_domain::NodeName;
@@ -28,6 +28,7 @@ use self::{
     call::{Call, READ, Unexpected, with_result},
     classify::{Class, Doubt, Said, classify},
     error::KeyError,
+    missing::MissingKeys,
     requests::Outcome,
 };
 use crate::{
@@ -71,14 +72,6 @@ impl KeyConnection {
     #[doc(hidden)]
     pub fn error_response(&self) -> Option<String> {
         self.error_response.lock().clone()
-    }
-
-    fn answer_within(&self) -> Duration {
-        if self.is_patient {
-            PATIENT_WITHIN
-        } else {
-            ANSWER_WITHIN
-        }
     }
 }
 
@@ -150,6 +143,17 @@ impl KeyClient {
         self.answerers.into_inner()
     }
 
+    fn answer_within(&self) -> Duration {
+        match &self.client.connection {
+            Some(connection) if connection.is_patient => PATIENT_WITHIN,
+            _ => ANSWER_WITHIN,
+        }
+    }
+
+    fn missing_keys(&self) -> MutexGuard<'_, MissingKeys> {
+        self.client.cluster.missing_keys.lock()
+    }
+
     /// A client for the requests that Trellis adds to an operation, whose nodes are no evidence for it.
     fn aside(&self) -> Self {
         self.client.clone().keys()
@@ -207,10 +211,7 @@ impl KeyClient {
         match timeout(within, asked).await {
             Ok(Ok(()) | Err(KeyError::Refused(_) | KeyError::NoQuorum(_))) => Ok(()),
             Ok(Err(error)) => Err(error.to_string()),
-            Err(_) => Err(format!(
-                "no answer within {within:?}",
-                within = readable::rounded(within)
-            )),
+            Err(_) => Err(no_answer(within)),
         }
     }
 
@@ -230,7 +231,7 @@ impl KeyClient {
 
     async fn by_driver(&self, driver: &DriverCommand, call: Call<'_>) -> Result<Value, KeyError> {
         let connection = self.client.connection.clone().unwrap_or_default();
-        let (within, operation) = (connection.answer_within(), call.to_json());
+        let (within, operation) = (self.answer_within(), call.to_json());
         let reply = if self.client.file.is_serverless {
             let unanswered = |error: RequestError| KeyError::NoAnswer(error.to_string());
             let reply = timeout(within, self.client.ask_in_node(&operation)).await;
@@ -242,13 +243,7 @@ impl KeyClient {
                 .lease_driver(&connection.drivers, probe(driver), free_within);
             timeout(within, lease.await?.ask(&operation)).await
         };
-        let late = |_| {
-            KeyError::NoAnswer(format!(
-                "no answer within {within:?}",
-                within = readable::rounded(within)
-            ))
-        };
-        let reply = reply.map_err(late)??;
+        let reply = reply.map_err(|_| KeyError::NoAnswer(no_answer(within)))??;
         let text = || match &reply {
             Reply::Ok(result) => shortened(result.get(), SHOWN_CHARS_MAX),
             Reply::Failed(text) | Reply::Unknown(text) => text.clone(),
@@ -274,4 +269,8 @@ impl KeyClient {
             Class::Unknown(_) => Err(KeyError::NoAnswer(text())),
         }
     }
+}
+
+fn no_answer(within: Duration) -> String {
+    format!("no answer within {:?}", readable::rounded(within))
 }

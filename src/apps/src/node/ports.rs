@@ -6,9 +6,14 @@ use super::client::NodeClient;
 use crate::file::{AppFile, ports_of};
 
 impl AppFile {
+    /// Whether its own nodes have the port `name`, whatever those of its kinds have.
+    pub(crate) fn has_port(&self, name: &str) -> bool {
+        self.ports.iter().any(|it| it.endpoint.as_str() == name)
+    }
+
     /// The names of its ports and of those of its kinds.
     pub fn port_names(&self) -> impl Iterator<Item = &str> {
-        let ports = self.with_kinds().flat_map(|(_, file)| &file.ports);
+        let ports = self.all_kinds().flat_map(|file| &file.ports);
         ports.map(|port| port.endpoint.as_str())
     }
 }
@@ -27,11 +32,7 @@ impl NodeClient {
     pub fn lacks_port_of(&self, request: &Request) -> bool {
         let is_of_other_kinds = |port: &str| {
             self.node().kind.is_some()
-                && self
-                    .file
-                    .ports
-                    .iter()
-                    .all(|it| it.endpoint.as_str() != port)
+                && !self.file.has_port(port)
                 && self.cluster.file.port_names().any(|it| it == port)
         };
         match request.for_kind(self.node().kind.as_ref()) {

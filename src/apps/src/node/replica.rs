@@ -122,7 +122,7 @@ impl NodeClient {
             let found = find(&role.value)?;
             state.leads = role.holds(found.as_ref());
             let request = self.file.request_for(&role.value)?;
-            let spelling = &self.cluster.reader.spelling;
+            let spelling = self.spelling();
             let is_suspect = || spelling.suspect(&request.key(), &role.value).is_some();
             let is_reported = found.is_some() && (state.leads || !is_suspect());
             state.optional.insert(role.value.to_string(), is_reported);
@@ -166,8 +166,8 @@ impl NodeClient {
             requests.insert(request.key(), request);
         }
         let answers = requests.into_iter().map(|(key, request)| async move {
-            let (variables, spelling) = (Variables::new(), &self.cluster.reader.spelling);
-            let polled = self.poll(&request, &variables, ANSWER_WITHIN, spelling);
+            let variables = Variables::new();
+            let polled = self.poll(&request, &variables, ANSWER_WITHIN, self.spelling());
             (key, polled.await)
         });
         Ok(join_all(answers).await.into_iter().collect())

@@ -189,7 +189,7 @@ impl NodeClient {
 
     async fn connect_to_node(&self) -> Result<UnixStream, RequestError> {
         let node = self.node();
-        let folder = self.cluster.with_node(node.name(), |it| {
+        let folder = self.with_state(|it| {
             let (plan, _) = it.configured.as_ref()?;
             Some(folder_of(plan).to_owned())
         });

@@ -39,41 +39,27 @@ impl AppFile {
 /// What `release` has given for `node`.
 pub fn releases_of(node: &NodeHandle) -> Vec<String> {
     let cluster = node.context.get::<ClusterState>();
-    let releases = cluster.map(|it| it.with_node(node.name(), |it| it.releases.clone()));
-    releases.unwrap_or_default()
-}
-
-/// Sends the requests around the starts of one node.
-pub(super) struct Starts<'a> {
-    client: &'a NodeClient,
+    cluster.map_or_default(|it| it.with_node(node.name(), |it| it.releases.clone()))
 }
 
 impl NodeClient {
-    pub(super) fn starts(&self) -> Starts<'_> {
-        Starts { client: self }
-    }
-}
-
-impl Starts<'_> {
     /// Sends the entries of `after_start` that have not succeeded since the last start.
     ///
     /// # Errors
     /// The first that fails.
     pub(super) async fn finish_start(&self) -> Result<(), String> {
-        let (name, start) = (self.client.node().name(), self.client.node().incarnation);
-        let progress = self.client.cluster.with_node(name, |it| it.after_start);
+        let start = self.node().incarnation;
+        let progress = self.with_state(|it| it.after_start);
         let done = progress.filter(|it| it.0 == start).map_or(0, |it| it.1);
-        for (index, request) in self.client.file.after_start.iter().enumerate().skip(done) {
+        for (index, request) in self.file.after_start.iter().enumerate().skip(done) {
             // In the first start, `setup` has not run yet.
             if results_in(request)
                 .iter()
-                .all(|name| self.client.cluster.results().contains_key(name))
+                .all(|name| self.cluster.results().contains_key(name))
             {
                 self.send_for_setup(request, ANSWER_WITHIN).await?;
             }
-            self.client
-                .cluster
-                .with_node(name, |it| it.after_start = Some((start, index + 1)));
+            self.with_state(|it| it.after_start = Some((start, index + 1)));
         }
         Ok(())
     }
@@ -83,7 +69,7 @@ impl Starts<'_> {
     /// # Errors
     /// The first that fails.
     pub(super) async fn run_setup(&self, within: Duration) -> Result<(), String> {
-        for entry in &self.client.file.setup {
+        for entry in &self.file.setup {
             let answer = self.send_for_setup(&entry.request, within).await?;
             let Some(name) = &entry.name else { continue };
             let text = result_of(&entry.request, answer);
@@ -93,10 +79,7 @@ impl Starts<'_> {
             if entry.is_secret {
                 readable::conceal(&text);
             }
-            self.client
-                .cluster
-                .results()
-                .insert(name.clone(), text.into());
+            self.cluster.results().insert(name.clone(), text.into());
         }
         Ok(())
     }
@@ -106,7 +89,7 @@ impl Starts<'_> {
     /// # Errors
     /// The first that fails.
     pub(super) async fn run_reset(&self, within: Duration) -> Result<(), String> {
-        for request in &self.client.file.reset {
+        for request in &self.file.reset {
             let sent = self.send_for_setup(request, within).await;
             sent.map_err(|error| format!("`reset` failed: {error}"))?;
         }
@@ -118,7 +101,7 @@ impl Starts<'_> {
     /// # Errors
     /// A request that fails.
     pub(super) async fn tell_stub(&self, request: &str, within: Duration) -> Result<(), String> {
-        if self.client.file.is_stub() {
+        if self.file.is_stub() {
             self.send_for_setup(&Request::parse(request)?, within)
                 .await?;
         }
@@ -127,7 +110,7 @@ impl Starts<'_> {
 
     /// A report can do without the version, so a failure is only noted there.
     pub(super) async fn ask_release(&self) {
-        let Some(request) = &self.client.file.release else {
+        let Some(request) = &self.file.release else {
             return;
         };
         let release = match self.send_for_setup(request, ANSWER_WITHIN).await {
@@ -135,18 +118,16 @@ impl Starts<'_> {
             Err(error) => format!("unknown: {error}"),
         };
         let release = readable::line(&shortened(&readable::masked(&release), RELEASE_CHARS_MAX));
-        self.client
-            .cluster
-            .with_node(self.client.node().name(), |it| it.releases.push(release));
+        self.with_state(|it| it.releases.push(release));
     }
 
     /// Polls the checks until all have held for the time `hold_for`. If they do not, returns the last that failed.
     pub(super) async fn failed_check(&self, hold_for: Duration) -> Option<FailedCheck> {
-        if self.client.file.checks.is_empty() {
+        if self.file.checks.is_empty() {
             return None;
         }
         // Without a server, nothing goes on in the background that could change the result.
-        if self.client.file.is_serverless && self.client.driver().is_none() {
+        if self.file.is_serverless && self.driver().is_none() {
             return self.first_failed_check().await;
         }
         let deadline = Instant::now() + CHECKS_HOLD_WITHIN;
@@ -164,12 +145,10 @@ impl Starts<'_> {
     }
 
     async fn first_failed_check(&self) -> Option<FailedCheck> {
-        let variables = self.client.variables(&Variables::new());
-        self.client.with_evidence(|it| it.failed_check = None);
-        for (name, check) in &self.client.file.checks {
-            let probed = check
-                .probe(self.client, &variables, None, PortAccess::Proxy)
-                .await;
+        let variables = self.variables(&Variables::new());
+        self.with_state(|it| it.evidence.failed_check = None);
+        for (name, check) in &self.file.checks {
+            let probed = check.probe(self, &variables, None, PortAccess::Proxy).await;
             let is_answered = probed.is_ok();
             let seen = match (probed, check) {
                 (Ok(Probe::Ready), _) => continue,
@@ -180,8 +159,8 @@ impl Starts<'_> {
                 (Err(error), _) => readable::in_one_line(&*error),
             };
             if let Ready::Answers(request, _) = check {
-                let shell = self.client.as_shell_command(request, &Variables::new());
-                self.client.with_evidence(|it| it.failed_check = shell);
+                let shell = self.as_shell_command(request, &Variables::new());
+                self.with_state(|it| it.evidence.failed_check = shell);
             }
             let mut failed = FailedCheck::default();
             (failed.name, failed.seen, failed.is_answered) = (name.clone(), seen, is_answered);
@@ -192,9 +171,7 @@ impl Starts<'_> {
 
     async fn send_for_setup(&self, request: &Request, within: Duration) -> Result<Answer, String> {
         let variables = Variables::new();
-        let sent = self
-            .client
-            .send_confirmed_for(Purpose::Setup, request, &variables, within);
+        let sent = self.send_confirmed_for(Purpose::Setup, request, &variables, within);
         Box::pin(sent).await
     }
 }

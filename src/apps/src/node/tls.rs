@@ -48,23 +48,19 @@ enum NodeIdentities {
 
 impl ClusterTls {
     pub(crate) fn new(source: &TlsSource) -> Result<Self, DynError> {
-        let server_name = match source {
-            TlsSource::Generated => None,
-            TlsSource::Given { server_name, .. } => server_name.as_deref(),
-        };
-        let (authority, nodes, client) = match source.clone() {
+        let (authority, server_name, nodes, client) = match source.clone() {
             TlsSource::Generated => {
                 let (authority, issuer) = authority()?;
                 let client = issue(&issuer, "trellis", [])?;
                 let nodes = NodeIdentities::Issued(Box::new(issuer), Mutex::default());
-                (authority, nodes, Some(client))
+                (authority, None, nodes, Some(client))
             }
             TlsSource::Given {
                 authority,
+                server_name,
                 node,
                 client,
-                ..
-            } => (authority, NodeIdentities::Shared(node), client),
+            } => (authority, server_name, NodeIdentities::Shared(node), client),
         };
         let folder = tempfile::Builder::new()
             .prefix("trellis-tls-")
@@ -73,7 +69,7 @@ impl ClusterTls {
         for file in files("", &authority, client.as_ref()) {
             file.write_to(&mut File::create_new(folder.path().join(&file.path))?)?;
         }
-        let config = client_config(&authority, server_name, client.as_ref())?;
+        let config = client_config(&authority, server_name.as_deref(), client.as_ref())?;
         Ok(Self {
             http: Opaque::new(config.client()),
             config: Opaque::new(config),

@@ -2,13 +2,14 @@
 
 use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use trellis_requests::{Request, template};
+use trellis_requests::Request;
 
 use super::{Checked, Checker};
 use crate::file::{
     administration::{FaultRequests, Membership},
     raw::{RawFile, RawRequest, Spanned},
     sample::Outline,
+    uses,
 };
 
 /// The default of `within`.
@@ -20,14 +21,12 @@ impl Checker<'_> {
         for (name, table) in &raw.faults {
             let is_letter = |c: char| c.is_ascii_alphanumeric() || "_-".contains(c);
             if name.is_empty() || !name.chars().all(is_letter) {
-                let error = self.at(
-                    table.span(),
-                    format!("{name:?} cannot be the name of a fault"),
-                );
+                let message = format!("{name:?} cannot be the name of a fault");
+                let error = self.at(table.span(), message);
                 return Err(error.with_help("use letters, digits, _ and -"));
             }
             let fault = table.get_ref();
-            let request = |raw| self.changing_request(raw);
+            let request = |raw| self.escaped_request(raw);
             let checked = FaultRequests {
                 inject: request(&fault.inject)?,
                 heal: fault.heal.as_ref().map(request).transpose()?,
@@ -69,15 +68,11 @@ impl Checker<'_> {
         own: &Outline,
         has_started: bool,
     ) -> Checked<Request> {
-        let mut checker = self.clone();
-        checker.known.operands = &["member"];
-        checker
-            .variables
-            .insert("member".to_owned(), own.member(has_started));
-        let request = checker.changing_request(raw)?;
-        let texts = request.templates().into_iter();
-        let mut used = texts.flat_map(|text| template::variables_in(text).unwrap_or_default());
-        if !used.any(|name| name.split('.').next() == Some("member")) {
+        let mut checker = self.with_operands(&["member"]);
+        let member = own.member(has_started);
+        checker.variables.insert("member".to_owned(), member);
+        let request = checker.escaped_request(raw)?;
+        if !uses(&request.templates(), "member") {
             let error = self.at(raw.span(), "the request does not use `member`");
             let help = "`node` is the node that gets the request; name the one that joins or leaves, as in {{ member.name }}";
             return Err(error.with_help(help));
@@ -85,7 +80,8 @@ impl Checker<'_> {
         Ok(request)
     }
 
-    fn changing_request(&self, raw: &Spanned<RawRequest>) -> Checked<Request> {
+    /// A request in which inserted values are escaped.
+    pub(super) fn escaped_request(&self, raw: &Spanned<RawRequest>) -> Checked<Request> {
         let mut request = self.request(raw, None)?;
         request.escapes = true;
         Ok(request)

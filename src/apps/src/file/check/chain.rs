@@ -1,12 +1,13 @@
 //! Validates the table `[chain]`.
 
-use trellis_requests::{Request, template};
+use trellis_requests::Request;
 use trellis_settings::suggest;
 
 use super::{Checked, Checker};
 use crate::file::{
     chain::{BLOCK_KEYS, ChainTable, Finalized, Steady},
     raw::{RawFile, RawFinalized, RawRequest, RawSteady, Spanned},
+    uses,
 };
 
 const BLOCK_EXAMPLE: &str =
@@ -57,6 +58,7 @@ impl Checker<'_> {
                 return Err(self.at(submit.span(), message));
             }
         };
+        let mine_uses = |name| mine.iter().any(|it| uses(&it.templates(), name));
         let chain = ChainTable {
             head: request(&raw.head, &[])?,
             block: request(&raw.block, &["id"])?,
@@ -70,8 +72,8 @@ impl Checker<'_> {
             slot: optional(&raw.slot, &[])?,
             epoch: optional(&raw.epoch, &[])?,
             peers: optional(&raw.peers, &[])?,
-            mines_many: mine.as_ref().is_some_and(|it| uses(it, &["count"])),
-            mines_for_owner: mine.as_ref().is_some_and(|it| uses(it, &["owner"])),
+            mines_many: mine_uses("count"),
+            mines_for_owner: mine_uses("owner"),
             mine,
             mempool: optional(&raw.mempool, &[])?,
             submit: optional(&raw.submit, &["transaction"])?,
@@ -86,28 +88,16 @@ impl Checker<'_> {
         raw: &Spanned<RawRequest>,
         operands: &'static [&'static str],
     ) -> Checked<Request> {
-        let mut checker = self.clone();
-        checker.known.operands = operands;
-        for name in operands {
-            let sample = match *name {
-                "id" => "ab".repeat(32).into(),
-                // Digits are valid JSON with and without quotes.
-                "owner" | "transaction" => "12".into(),
-                "height_hex" => "0x1".into(),
-                _ => 1.into(),
-            };
-            checker.variables.insert((*name).to_owned(), sample);
-        }
-        let mut request = checker.request(raw, None)?;
-        request.escapes = true;
+        let request = self.with_operands(operands).escaped_request(raw)?;
+        let templates = request.templates();
         if let Some(first) = operands.first().filter(|it| **it != "count")
-            && !uses(&request, operands)
+            && !operands.iter().any(|name| uses(&templates, name))
         {
             let message = format!("the request does not use `{}`", operands.join("` or `"));
             let help = format!("write {{{{ {first} }}}} into its parameters, path or body");
             return Err(self.at(raw.span(), message).with_help(help));
         }
-        if request.port().is_none() && !uses(&request, &["node"]) {
+        if request.port().is_none() && !uses(&templates, "node") {
             let error = self.at(raw.span(), "the command is the same for all nodes");
             let help = "pass the address of the node, as in {{ node.http.address }}";
             return Err(error.with_help(help));
@@ -117,8 +107,7 @@ impl Checker<'_> {
 
     /// Checks the keys that `block` gives, if its filter shows them.
     fn block_keys(&self, chain: &ChainTable, raw: &Spanned<RawRequest>) -> Checked {
-        let filter = chain.block.filter.as_ref();
-        let Some(keys) = filter.and_then(|it| it.selection.as_ref()?.keys.as_ref()) else {
+        let Some(keys) = chain.block_keys() else {
             return Ok(());
         };
         if let Some(key) = keys.iter().find(|key| !BLOCK_KEYS.contains(&key.as_str())) {
@@ -147,13 +136,6 @@ impl Checker<'_> {
         }
         Ok(())
     }
-}
-
-/// Whether `request` uses one of these variables.
-fn uses(request: &Request, names: &[&str]) -> bool {
-    let texts = request.templates().into_iter();
-    let mut used = texts.flat_map(|text| template::variables_in(text).unwrap_or_default());
-    used.any(|used| names.contains(&used.split('.').next().unwrap_or_default()))
 }
 
 #[cfg(test)]

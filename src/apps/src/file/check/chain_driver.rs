@@ -65,14 +65,14 @@ impl Checker<'_> {
                 "a chain driver needs a [chain] table or a `binding`",
             ));
         };
-        if chain.get_ref().submit.is_none() {
+        if chain.submit.is_none() {
             let error = self.at(chain.span(), "a chain with a driver needs `submit`");
             return Err(error.with_help(
                 r#"for example submit = 'rpc sendrawtransaction ["{{ transaction }}"]'"#,
             ));
         }
         let variable = format!("values.{GENESIS_VALUE}");
-        if driver.get_ref().genesis && !self.text.contains(&variable) {
+        if driver.genesis && !self.text.contains(&variable) {
             let error = self.at(
                 driver.span(),
                 "no template passes the genesis block to the nodes",

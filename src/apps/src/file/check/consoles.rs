@@ -5,7 +5,7 @@ use std::ops::Range;
 use super::{Checked, Checker};
 use crate::file::{
     keys::Console,
-    raw::{RawLog, RawRequest, RawTransaction, Spanned, Text},
+    raw::{RawClient, RawLog, RawRequest, Spanned, Text},
     vocabulary::Scope,
 };
 
@@ -14,11 +14,10 @@ type Statement<'a> = (&'static str, Option<&'a Text>, &'static [&'static str]);
 
 impl Checker<'_> {
     /// Its console; none if it has a request instead.
-    pub(super) fn transaction_console(
-        &self,
-        table: &Spanned<RawTransaction>,
-    ) -> Checked<Option<Console>> {
-        let raw = table.get_ref();
+    pub(super) fn transaction_console(&self, client: &RawClient) -> Checked<Option<Console>> {
+        let Some(raw) = &client.transaction else {
+            return Ok(None);
+        };
         let of_console = [
             &raw.console,
             &raw.begin,
@@ -46,16 +45,16 @@ impl Checker<'_> {
             ("commit", raw.commit.as_ref(), &[]),
             ("echo", raw.echo.as_ref(), &["mark"]),
         ];
-        let console = self.console(raw.console.as_ref(), &statements, &table.span());
+        let console = self.console(raw.console.as_ref(), &statements, &raw.span());
         console.map(Some)
     }
 
     /// Its console; none if it has requests instead.
-    pub(super) fn log_console(&self, table: &Spanned<RawLog>) -> Checked<Option<Console>> {
-        let raw = table.get_ref();
-        if raw.console.is_none() && raw.echo.is_none() {
+    pub(super) fn log_console(&self, client: &RawClient) -> Checked<Option<Console>> {
+        let has_console = |log: &&Spanned<RawLog>| log.console.is_some() || log.echo.is_some();
+        let Some(raw) = client.log.as_ref().filter(has_console) else {
             return Ok(None);
-        }
+        };
         let text = |raw: &Spanned<RawRequest>| match raw.get_ref() {
             RawRequest::Short(text) => Ok(Spanned::new(raw.span(), text.clone())),
             RawRequest::Long { .. } => {
@@ -68,7 +67,7 @@ impl Checker<'_> {
             ("poll", Some(&poll), &["log", "after"]),
             ("echo", raw.echo.as_ref(), &["mark"]),
         ];
-        let console = self.console(raw.console.as_ref(), &statements, &table.span());
+        let console = self.console(raw.console.as_ref(), &statements, &raw.span());
         console.map(Some)
     }
 

@@ -15,11 +15,11 @@ static CALL: LazyLock<Regex> = LazyLock::new(|| {
 impl Checker<'_> {
     pub(super) fn refuse_env_calls(&self, raw: &RawFile) -> Checked {
         let setup: Vec<_> = raw.setup.iter().map(Spanned::request).collect();
-        let args = raw.args.iter().map(|it| (it.get_ref().text(), it.span()));
+        let args = raw.args.iter().map(|it| (it.text(), it.span()));
         let env = raw.env.values();
-        let texts = args.chain(env.map(|text| (text.get_ref().as_str(), text.span())));
-        let client = raw.client.as_ref().map(|it| it.get_ref().requests());
-        let chain = raw.chain.iter().flat_map(|it| it.get_ref().requests());
+        let texts = args.chain(env.map(|text| (text.as_str(), text.span())));
+        let client = raw.client.as_ref().map(|it| it.requests());
+        let chain = raw.chain.iter().flat_map(|it| it.requests());
         let requests = raw
             .watch
             .values()
@@ -39,9 +39,8 @@ impl Checker<'_> {
             let values = headers.into_iter().flat_map(|headers| headers.values());
             values.map(move |value| (value.as_str(), span.clone()))
         });
-        let of_nodes = raw.nodes.values().flat_map(|node| node.values.values());
-        let values = raw.values.values().chain(of_nodes);
-        let values = values.filter_map(|value| Some((value.as_str()?, 0..self.text.len())));
+        let values = raw.all_values();
+        let values = values.filter_map(|(_, value)| Some((value.as_str()?, 0..self.text.len())));
         for (text, span) in texts.chain(headers).chain(values) {
             if let Some(found) = CALL.captures(text) {
                 let call = &found[1];

@@ -46,11 +46,7 @@ impl Checker<'_> {
             let message = "`migrate` belongs in the table [kinds.NAME] of the new release";
             return Err(self.at(first.span(), message));
         }
-        if let Some(table) = raw
-            .kinds
-            .values()
-            .find_map(|it| it.get_ref().promises.as_ref())
-        {
+        if let Some(table) = raw.kinds.values().find_map(|it| it.promises.as_ref()) {
             let message = "`promises` are those of the whole cluster; move them out of the kind";
             return Err(self.at(table.span(), message));
         }
@@ -63,10 +59,9 @@ impl Checker<'_> {
         };
         let mut app = self.check(raw, None, &neighbours)?;
         app.written = Written::of(self.source, None);
-        app.dropped_checks.clone_from(&self.source.dropped_checks);
+        let mut notes = self.source.dropped_checks.clone();
         let heir = self.source.file().display().to_string();
-        app.dropped_checks
-            .extend(app.written.note(&heir, &Written::default()));
+        notes.extend(app.written.note(&heir, &Written::default()));
         app.phrases = WrittenPhrase::all(self.source);
         let mut files = BTreeMap::new();
         for (kind, merged) in &kinds {
@@ -76,12 +71,11 @@ impl Checker<'_> {
             file.inherits = (own.program.is_none(), own.image.is_none());
             file.written = Written::of(self.source, Some(kind));
             let heir = format!("the kind {kind}");
-            app.dropped_checks
-                .extend(dropped_checks(&heir, written, &file.written.fields));
-            app.dropped_checks
-                .extend(file.written.note(&heir, &app.written));
+            notes.extend(dropped_checks(&heir, written, &file.written.fields));
+            notes.extend(file.written.note(&heir, &app.written));
             files.insert(kind.clone(), file);
         }
+        app.dropped_checks = notes;
         self.check_roles(raw, &kinds)?;
         // What one kind uses, the cluster has.
         let all = || std::iter::once(&app).chain(files.values());
@@ -138,9 +132,6 @@ impl Checker<'_> {
         written: &Table,
     ) -> Checked<BTreeMap<KindName, RawFile>> {
         let mut merged = BTreeMap::new();
-        if raw.kinds.is_empty() {
-            return Ok(merged);
-        }
         for (name, kind) in &raw.kinds {
             let keys = written.get("kinds").and_then(|it| it.get(name)?.as_table());
             let keys = keys.cloned().unwrap_or_default();
@@ -176,7 +167,7 @@ impl Checker<'_> {
                         .with_help(help)
                 })
             };
-            after.get_ref().names().iter().map(find).collect()
+            after.names().iter().map(find).collect()
         };
         // All earlier kinds, because a cluster need not have those in between.
         let (mut earlier, mut open) = (Vec::new(), direct(kind)?);
@@ -195,7 +186,7 @@ impl Checker<'_> {
 
     /// Refuses a value of a single node that replaces none, and that no template reads.
     fn check_node_values(&self, app: &AppFile) -> Checked {
-        let files = || app.with_kinds().map(|(_, file)| file);
+        let files = || app.all_kinds();
         let known = || files().flat_map(|file| file.values.keys());
         let is_used = |name: &String| {
             known().any(|it| it == name) || files().any(|file| file.written.may_read_value(name))

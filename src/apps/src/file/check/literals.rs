@@ -5,7 +5,10 @@ use std::{ops::Range, sync::LazyLock};
 use regex::Regex;
 
 use super::{Checked, Checker};
-use crate::file::raw::{RawFile, RawRequest, Spanned};
+use crate::file::{
+    raw::{RawFile, RawRequest, Spanned},
+    with_nested,
+};
 
 /// A tag with one of our variables. Other braces may be data.
 static TAG: LazyLock<Regex> = LazyLock::new(|| {
@@ -19,14 +22,7 @@ impl Checker<'_> {
         let texts = [
             ("`install`", raw.install.iter().collect::<Vec<_>>()),
             ("`replica`", raw.replica.values().collect()),
-            (
-                "`identity`",
-                raw.identity
-                    .node
-                    .iter()
-                    .chain(&raw.identity.network)
-                    .collect(),
-            ),
+            ("`identity`", raw.identity.values().collect()),
             (
                 "`alarms`",
                 raw.alarms.fail.iter().chain(&raw.alarms.allow).collect(),
@@ -41,11 +37,7 @@ impl Checker<'_> {
         for name in raw.env.keys() {
             self.literal(name, &whole, "the name of a variable")?;
         }
-        let of_nodes = raw.nodes.values().flat_map(|node| node.values.values());
-        let mut values: Vec<&toml::Value> = raw.values.values().chain(of_nodes).collect();
-        while let Some(value) = values.pop() {
-            values.extend(value.as_array().into_iter().flatten());
-            values.extend(value.as_table().into_iter().flat_map(toml::Table::values));
+        for value in with_nested(raw.all_values().map(|(_, value)| value)) {
             self.literal(value.as_str().unwrap_or_default(), &whole, "`values`")?;
         }
         Ok(())

@@ -12,7 +12,7 @@ use super::{Checked, Checker};
 use crate::file::{
     needed::NeededNodes,
     raw::{RawFile, RawNeed, Spanned},
-    sample::{NeededOutline, Neighbours},
+    sample::NeededOutline,
     source::Source,
     stub::STUB,
 };
@@ -57,9 +57,9 @@ impl Checker<'_> {
     }
 
     fn needed_file(&self, need: &Spanned<RawNeed>) -> Checked<PathBuf> {
-        self.literal(need.get_ref().file(), &need.span(), "`needs`")?;
-        let path = self.folder().join(need.get_ref().file());
-        if !path.is_file() && need.get_ref().file() == STUB {
+        self.literal(need.file(), &need.span(), "`needs`")?;
+        let path = self.folder().join(need.file());
+        if !path.is_file() && need.file() == STUB {
             return Ok(STUB.into());
         }
         if !path.is_file() {
@@ -76,10 +76,7 @@ impl Checker<'_> {
     fn needed_outline(&self, name: &str, need: &Spanned<RawNeed>) -> Checked<NeededOutline> {
         let source = Source::load(&self.needed_file(need)?)?;
         let checker = Checker::new(&source);
-        let wanted = need
-            .get_ref()
-            .kinds()
-            .map_err(|it| self.at(need.span(), it))?;
+        let wanted = need.kinds().map_err(|it| self.at(need.span(), it))?;
         let nodes = NeededNodes::new(name, wanted);
         let nodes = nodes.map_err(|error| self.at(need.span(), error.to_string()))?;
         if nodes.kinds.is_empty() {
@@ -89,11 +86,7 @@ impl Checker<'_> {
         let kinds = checker.merged(&source.raw, &source.written)?;
         let outline = |wanted: &KindName| {
             let Some(raw) = kinds.get(wanted) else {
-                let message = format!(
-                    "{} has no kind {:?}",
-                    need.get_ref().file(),
-                    wanted.as_str()
-                );
+                let message = format!("{} has no kind {:?}", need.file(), wanted.as_str());
                 let help = suggest(wanted.as_str(), kinds.keys().map(KindName::as_str));
                 return Err(self.at(need.span(), message).with_help(help));
             };
@@ -101,15 +94,6 @@ impl Checker<'_> {
         };
         let outlines = nodes.kinds.values().map(outline).collect::<Checked<_>>()?;
         Ok(NeededOutline { nodes, outlines })
-    }
-}
-
-impl Neighbours {
-    pub(super) fn needed_nodes(&self) -> BTreeMap<String, NeededNodes> {
-        let needs = self.needs.iter();
-        needs
-            .map(|(name, outline)| (name.clone(), outline.nodes.clone()))
-            .collect()
     }
 }
 
@@ -125,7 +109,7 @@ fn is_circular(file: &Path, dependents: &mut Vec<PathBuf>) -> bool {
     dependents.push(path);
     let mut needed = raw.iter().flat_map(|raw| raw.needs.values());
     let is_circular =
-        needed.any(|needed| is_circular(&file.with_file_name(needed.get_ref().file()), dependents));
+        needed.any(|needed| is_circular(&file.with_file_name(needed.file()), dependents));
     dependents.pop();
     is_circular
 }

@@ -1,9 +1,12 @@
 //! Kinds that lack a port of their file, such as a worker beside a web service.
 
-use trellis_requests::{Request, template};
+use trellis_requests::Request;
 
 use super::Checker;
-use crate::file::raw::{RawBody, RawFile, RawRequest, Spanned};
+use crate::file::{
+    raw::{RawBody, RawFile, RawRequest, Spanned},
+    variables_in,
+};
 
 impl RawFile {
     /// Removes from a kind what it has inherited from `file` and cannot use for want of a port. Its `own` entries stay, so that the check refuses them.
@@ -13,7 +16,7 @@ impl RawFile {
         if !file.ports.keys().any(is_lost) {
             return;
         }
-        let fits = |request: &Spanned<RawRequest>| !request.get_ref().ports().iter().any(is_lost);
+        let fits = |request: &Spanned<RawRequest>| !request.ports().iter().any(is_lost);
         self.requests
             .retain(|name, request| own.requests.contains_key(name) || fits(request));
         self.watch
@@ -29,7 +32,7 @@ impl RawFile {
             .retain(|request| !own.after_start.is_empty() || fits(request));
         self.checks
             .retain(|name, request| own.checks.contains_key(name) || fits(request));
-        if self.chain.take_if(|it| !fits(&it.get_ref().head)).is_some() {
+        if self.chain.take_if(|it| !fits(&it.head)).is_some() {
             self.chain_driver = None;
         }
         self.release
@@ -76,10 +79,6 @@ pub(super) fn port_in(variable: &str) -> Option<&str> {
 }
 
 fn ports_in(text: &str) -> Vec<String> {
-    let variables = template::variables_in(text).unwrap_or_default();
-    variables
-        .iter()
-        .filter_map(|it| port_in(it))
-        .map(str::to_owned)
-        .collect()
+    let ports = variables_in([text]).filter_map(|it| port_in(&it).map(str::to_owned));
+    ports.collect()
 }

@@ -133,9 +133,7 @@ impl Checker<'_> {
         let raw = &self.source.raw;
         let files = raw.kinds.values().map(Spanned::get_ref).chain([raw]);
         let entries = files.flat_map(|file| &file.setup);
-        let names: Vec<String> = entries
-            .filter_map(|it| it.get_ref().name().cloned())
-            .collect();
+        let names: Vec<String> = entries.filter_map(|it| it.name().cloned()).collect();
         let samples = variables::table(names.iter().map(|name| (name, "0".into())));
         let mut checker = self.clone();
         if !names.is_empty() {
@@ -147,7 +145,7 @@ impl Checker<'_> {
 
     pub(super) fn setup(&self, raw: &RawFile) -> Checked<Vec<SetupRequest>> {
         let request = |entry: &Spanned<RawSetup>| {
-            let name = entry.get_ref().name();
+            let name = entry.name();
             if let Some(name) = name.filter(|name| !is_identifier(name)) {
                 let message =
                     format!("{name:?} is no name for a result; use letters, digits and _");
@@ -168,12 +166,11 @@ impl Checker<'_> {
 
     /// A request that must succeed.
     fn confirmed(&self, entry: &Spanned<RawRequest>) -> Checked<Request> {
-        let mut request = self.request(entry, None)?.with_plain_jq();
+        let request = self.escaped_request(entry)?.with_plain_jq();
         if request.templates()[0].contains(" has /") {
             let error = self.at(entry.span(), "`has` is only for `ready`");
             return Err(error.with_help("check the answer with a filter: `| .ok == true`"));
         }
-        request.escapes = true;
         Ok(request)
     }
 
@@ -182,7 +179,7 @@ impl Checker<'_> {
             return Ok(None);
         };
         let signal = stop.signal.as_ref().map(|text| {
-            let signal = text.get_ref().parse();
+            let signal = text.parse();
             signal.map_err(|error| self.at(text.span(), format!("{error}")))
         });
         let grace = stop.within.unwrap_or(STOP_WITHIN);

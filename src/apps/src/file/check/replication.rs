@@ -11,6 +11,7 @@ use crate::file::{
     keys::{DriverCommand, KeyAccess, KeyRequests, START_WITHIN, Sign, Signs, ops_json},
     raw::{CLIENT_TABLES, DRIVER_FLAGS, RawClient, RawDriver, RawFile, RawRequest, Spanned, Text},
     replica::ReplicaField,
+    uses,
 };
 
 impl Checker<'_> {
@@ -20,10 +21,8 @@ impl Checker<'_> {
             let others = raw.requests().into_iter().map(|it| it.span());
             let others = others.chain(raw.transaction.iter().map(Spanned::span));
             let others = others.chain(raw.signs().map(Spanned::span));
-            return match others
-                .chain(raw.follow_redirects.iter().map(Spanned::span))
-                .next()
-            {
+            let mut others = others.chain(raw.follow_redirects.iter().map(Spanned::span));
+            return match others.next() {
                 Some(span) => Err(self.at(span, "a [client] with a `driver` has no other keys")),
                 None => self.driver(driver),
             };
@@ -37,13 +36,8 @@ impl Checker<'_> {
                 "[client] needs `write` and `read`, a table {CLIENT_TABLES}, or a `driver`"
             )));
         }
-        let console = raw
-            .transaction
-            .as_ref()
-            .map(|it| self.transaction_console(it));
-        let transaction_console = console.transpose()?.flatten();
-        let console = raw.log.as_ref().map(|it| self.log_console(it));
-        let log_console = console.transpose()?.flatten();
+        let transaction_console = self.transaction_console(raw)?;
+        let log_console = self.log_console(raw)?;
         let mut requests = BTreeMap::new();
         for operation in raw.operations() {
             let is_statement = operation.kind == ClientKind::Logs && log_console.is_some();
@@ -58,17 +52,11 @@ impl Checker<'_> {
             transaction_console,
             log_console,
             signs: self.signs(raw)?,
-            follows_redirects: raw
-                .follow_redirects
-                .as_ref()
-                .is_some_and(|it| *it.get_ref()),
+            follows_redirects: raw.follow_redirects.as_deref() == Some(&true),
         };
-        let mut redirected = keys
-            .requests
-            .iter()
-            .filter(|(name, _)| **name != "local_read");
+        let mut requests = keys.requests.iter();
         if let Some(key) = &raw.follow_redirects
-            && redirected.all(|(_, request)| request.port().is_none())
+            && requests.all(|(name, request)| *name == "local_read" || request.port().is_none())
         {
             let error = self.at(key.span(), "commands have no redirects");
             return Err(error.with_help("remove `follow_redirects`"));
@@ -87,7 +75,7 @@ impl Checker<'_> {
                 ..
             } => (command, *cas, *delete, *start_within),
         };
-        let kinds = raw.get_ref().kinds();
+        let kinds = raw.kinds();
         if kinds.is_empty() || (has_cas || has_delete) && !kinds.contains(&ClientKind::Keys) {
             let span = self.span_of(&raw.span(), "keys");
             return Err(self.at(
@@ -133,16 +121,10 @@ impl Checker<'_> {
             values.extend(self.value(Some(text))?.map(|value| (*field, value)));
         }
         // A role such as `status/leader = {{ node.name }}` also shows which leader each node follows.
-        let role = raw
-            .roles
-            .get("leader")
-            .map(|role| role.get_ref().replace([' ', '"'], ""));
-        let named = role
-            .as_ref()
-            .and_then(|role| role.strip_suffix("={{node.name}}"));
-        if let Some(Ok(value)) = named
-            .filter(|it| !it.ends_with(['!', '<', '>']))
-            .map(str::parse)
+        if let Some(role) = raw.roles.get("leader")
+            && let Some(named) = role.replace([' ', '"'], "").strip_suffix("={{node.name}}")
+            && !named.ends_with(['!', '<', '>'])
+            && let Ok(value) = named.parse()
             && !values.contains_key(&ReplicaField::Id)
         {
             values.entry(ReplicaField::Leader).or_insert(value);
@@ -157,8 +139,7 @@ impl Checker<'_> {
         operands: &'static [&'static str],
     ) -> Checked<Request> {
         let checker = self.with_operands(operands);
-        let mut request = checker.request(raw, None)?.with_plain_jq();
-        request.escapes = true;
+        let request = checker.escaped_request(raw)?.with_plain_jq();
         self.require_operands(&request.templates(), operands, raw.span())?;
         if request.port().is_none() && !uses(&request.templates(), "node") {
             let error = self.at(raw.span(), "the command is the same for all nodes");
@@ -172,7 +153,11 @@ impl Checker<'_> {
     /// A checker for templates that have these operands.
     pub(super) fn with_operands(&self, operands: &'static [&'static str]) -> Self {
         let sample = |name: &str| match name {
-            "after" | template::SEQUENCE => 1.into(),
+            "after" | "count" | "height" | template::SEQUENCE => 1.into(),
+            "height_hex" => "0x1".into(),
+            "id" => "ab".repeat(32).into(),
+            // Digits are valid JSON with and without quotes.
+            "owner" | "transaction" => "12".into(),
             "ops" => {
                 let ops = [ListAction::append("key", "1"), ListAction::read("key")];
                 minijinja::Value::from(Serde(ops_json(&ops)))
@@ -232,9 +217,4 @@ impl Checker<'_> {
             mismatch: list(&raw.mismatch),
         })
     }
-}
-
-fn uses(templates: &[&str], name: &str) -> bool {
-    let mut used = (templates.iter()).flat_map(|it| template::variables_in(it).unwrap_or_default());
-    used.any(|used| used.split('.').next() == Some(name))
 }

@@ -82,7 +82,7 @@ impl Checker<'_> {
 
     pub(super) fn protos(&self, raw: &RawFile) -> Checked<Option<Arc<dyn Schema>>> {
         let compile = |entries: &Spanned<Vec<PathBuf>>| {
-            let paths = entries.get_ref().iter().map(|it| self.folder().join(it));
+            let paths = entries.iter().map(|it| self.folder().join(it));
             let client = grpc::client().map_err(|error| error.to_string());
             let schema = client.and_then(|it| it.compile(&paths.collect::<Vec<_>>()));
             schema.map_err(|error| self.at(entries.span(), error))
@@ -250,7 +250,7 @@ impl Checker<'_> {
 
     pub(super) fn value(&self, text: Option<&Text>) -> Checked<Option<ValueRef>> {
         let parse = |text: &Text| {
-            let value = text.get_ref().parse::<ValueRef>();
+            let value = text.parse::<ValueRef>();
             value.map_err(|error| self.at(text.span(), error))
         };
         text.map(parse).transpose()
@@ -272,8 +272,7 @@ impl Checker<'_> {
                 return Err(self.at(text.span(), "a role can use only `node.name`"));
             }
         }
-        let identity = [&raw.identity.node, &raw.identity.network];
-        for text in identity.into_iter().flatten().chain(raw.replica.values()) {
+        for text in raw.identity.values().chain(raw.replica.values()) {
             if let Some(value) = self.value(Some(text))? {
                 known(&value, text.span())?;
             }

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use trellis_consistency::{CLIENT_KINDS, ClientKind};
 use trellis_settings::deserialize_duration;
 
-use super::{RawRequest, Spanned, Text};
+use super::{RawBody, RawRequest, Spanned, Text};
 use crate::file::{AppFile, keys::Sign};
 
 /// For messages: the tables of `[client]`.
@@ -195,17 +195,8 @@ impl RawDriver {
 impl RawTransaction {
     pub(in crate::file) fn request(&self) -> Option<Spanned<RawRequest>> {
         let request = self.request.as_ref()?;
-        let long = RawRequest::Long {
-            request: request.get_ref().clone(),
-            headers: self.headers.clone(),
-            body: self
-                .body
-                .as_ref()
-                .map(|it| super::RawBody::Template(it.get_ref().clone())),
-            answer_within: None,
-            text: false,
-            stream: false,
-        };
+        let body = self.body.as_deref().cloned().map(RawBody::Template);
+        let long = RawRequest::long(request.get_ref().clone(), self.headers.clone(), body);
         Some(Spanned::new(request.span(), long))
     }
 }
@@ -244,7 +235,7 @@ impl RawClient {
             add(Queues, "dequeue", &["queue"], Some(&queue.dequeue));
         }
         if let Some(table) = &self.transaction {
-            let request = table.get_ref().request();
+            let request = table.request();
             add(Transactions, "transaction", &["ops"], request.as_ref());
         }
         all

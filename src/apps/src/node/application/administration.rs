@@ -55,7 +55,7 @@ impl FileApp {
                 None => None,
             };
             let id = id.unwrap_or_else(|| node.name().to_string());
-            (client.cluster).with_node(node.name(), |node| node.traits.id = Some(id));
+            client.with_state(|it| it.traits.id = Some(id));
         }
         Ok(())
     }
@@ -87,9 +87,7 @@ impl FileApp {
                     confirm.text()
                 ));
             }
-            (client.cluster).with_node(node.name(), |it| {
-                it.before_faults.insert(name.to_owned(), before)
-            });
+            client.with_state(|it| it.before_faults.insert(name.to_owned(), before));
         }
         let deadline = Instant::now() + fault.within;
         client
@@ -98,8 +96,7 @@ impl FileApp {
         let Some(confirm) = &fault.confirm else {
             return Ok(());
         };
-        let before =
-            (client.cluster).with_node(node.name(), |it| it.before_faults.get(name).copied());
+        let before = client.with_state(|it| it.before_faults.get(name).copied());
         let within = match before {
             Some(Look::NoAnswer) if !is_injected => FIRST_LOOK_WITHIN,
             _ => fault.within,

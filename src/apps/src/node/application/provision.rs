@@ -69,9 +69,7 @@ impl Provisioning for FileApp {
         let mut values = Variables::new();
         for (path, text) in overrides.clone() {
             // An override for all nodes may name a value that only another kind has.
-            for file in
-                iter::once(&**self.file_of(node)).chain(self.file.with_kinds().map(|(_, it)| it))
-            {
+            for file in iter::once(&**self.file_of(node)).chain(self.file.all_kinds()) {
                 if let Some(entry) = file.overridden_value(&path, &text)? {
                     values.extend([entry]);
                     overrides.remove(&path);
@@ -91,8 +89,10 @@ impl Provisioning for FileApp {
     }
 
     fn probe_within(&self) -> Option<Duration> {
-        let limits = self.file.with_kinds().map(|(_, file)| file.probe_within());
-        limits.max().flatten()
+        self.file
+            .all_kinds()
+            .filter_map(AppFile::probe_within)
+            .max()
     }
 
     fn answers_when_not_ready(&self, node: &NodeHandle) -> bool {
@@ -108,7 +108,7 @@ impl Provisioning for FileApp {
     }
 
     fn uses_cfgsync(&self) -> bool {
-        self.file.with_kinds().any(|(_, file)| file.fetches_files())
+        self.file.all_kinds().any(AppFile::fetches_files)
     }
 
     fn set_cfgsync(&self, node: &NodeName, url: &str, token: &str) {
@@ -203,7 +203,7 @@ impl Provisioning for FileApp {
                 .map_or_else(|| value.to_string(), str::to_owned);
             conceal_keys(&text);
             let result = name.strip_prefix(OF_SETUP);
-            let mut entries = self.file.with_kinds().flat_map(|(_, it)| &it.setup);
+            let mut entries = self.file.all_kinds().flat_map(|it| &it.setup);
             if file.secret_outputs.contains(name)
                 || entries.any(|it| it.is_secret && it.name.as_deref() == result)
             {
@@ -232,15 +232,14 @@ impl Provisioning for FileApp {
             let client = self.client(node);
             // Kinds that inherit the list share it.
             if self.cluster.begin_setup(client.file.setup_origin) {
-                client.starts().run_setup(within).await?;
+                client.run_setup(within).await?;
             }
         }
         for node in nodes.iter().filter(|node| node.state.is_running()) {
             let client = self.client(node);
-            client.starts().ask_release().await;
+            client.ask_release().await;
             // Otherwise a mistake in a check would be blamed on a recovery.
-            if let Some(FailedCheck { name, seen, .. }) =
-                client.starts().failed_check(Duration::ZERO).await
+            if let Some(FailedCheck { name, seen, .. }) = client.failed_check(Duration::ZERO).await
             {
                 return Err(
                     format!("the check {name} fails on {node} before any fault: {seen}").into(),
@@ -251,7 +250,7 @@ impl Provisioning for FileApp {
     }
 
     async fn failed_check(&self, node: &NodeHandle) -> Option<FailedCheck> {
-        self.client(node).starts().failed_check(CHECKED_FOR).await
+        self.client(node).failed_check(CHECKED_FOR).await
     }
 
     fn set_first_start(&self, node: &NodeName, is_first: bool) -> bool {
@@ -289,18 +288,12 @@ impl Provisioning for FileApp {
         let mut done = BTreeSet::new();
         for client in nodes.iter().map(|node| self.client(node)) {
             if may_change {
-                client
-                    .starts()
-                    .tell_stub("DELETE /_stub/requests", within)
-                    .await?;
+                client.tell_stub("DELETE /_stub/requests", within).await?;
             }
-            client
-                .starts()
-                .tell_stub("PUT /_stub/scenario", within)
-                .await?;
+            client.tell_stub("PUT /_stub/scenario", within).await?;
             // Kinds that inherit the list share it.
             if may_change && done.insert(client.file.reset_origin) {
-                client.starts().run_reset(within).await?;
+                client.run_reset(within).await?;
             }
         }
         Ok(())
@@ -308,10 +301,7 @@ impl Provisioning for FileApp {
 
     async fn end_lease(&self, nodes: &[NodeHandle], within: Duration) -> Result<(), DynError> {
         for client in nodes.iter().map(|node| self.client(node)) {
-            client
-                .starts()
-                .tell_stub("DELETE /_stub/scenario", within)
-                .await?;
+            client.tell_stub("DELETE /_stub/scenario", within).await?;
         }
         Ok(())
     }

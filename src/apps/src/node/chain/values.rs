@@ -19,7 +19,7 @@ pub struct ChainBlock {
     /// The ids of its transactions, if the filter gives them.
     pub transactions: Option<Vec<String>>,
     /// Their inputs and outputs, if the filter gives those too.
-    pub(super) transfers: Option<Vec<ChainTransfer>>,
+    pub transfers: Option<Vec<ChainTransfer>>,
     /// When it was made, as the time since 1970, if the filter gives that.
     pub time: Option<Duration>,
     /// Whether the result has the key `time`, so that other blocks may have a time even if this one has none.

@@ -31,10 +31,9 @@ impl RequestEvidence {
 impl NodeClient {
     pub(in crate::node) fn with_evidence<T>(
         &self,
-        use_it: impl FnOnce(&mut RequestEvidence) -> T,
+        work: impl FnOnce(&mut RequestEvidence) -> T,
     ) -> T {
-        self.cluster
-            .with_node(self.node.name(), |it| use_it(&mut it.evidence))
+        self.with_state(|it| work(&mut it.evidence))
     }
 
     /// Its name in `[requests]`, or else its text.
@@ -50,27 +49,22 @@ impl NodeClient {
         request: &Request,
         variables: &Variables,
     ) -> Option<ShellCommand> {
-        match self.render(self.own(request).ok()?, variables).ok()? {
+        let rendered = self.render(self.own(request).ok()?, variables).ok()?;
+        match rendered {
             Rendered::Command(command, input) => {
                 Some(self.shell_command(escape::words(&command), input))
             }
             Rendered::Driver(name) => self.driver_in_shell(&json!({ "op": "watch", "name": name })),
-            Rendered::Http(http) => {
+            Rendered::Http(ref http) => {
                 let mut words = vec!["curl".to_owned(), format!("-isSX{}", http.method())];
                 for (name, value) in http.headers().iter().filter(|(_, it)| !it.is_sensitive()) {
                     words.extend(["-H".to_owned(), format!("{name}: {}", value.to_str().ok()?)]);
                 }
-                let body = http
-                    .body()
-                    .and_then(reqwest::Body::as_bytes)
-                    .filter(|it| !it.is_empty());
-                words.extend(
-                    body.iter()
-                        .flat_map(|_| ["--data-binary", "@-"])
-                        .map(str::to_owned),
-                );
+                let input = rendered.body().filter(|it| !it.is_empty());
+                if input.is_some() {
+                    words.extend(["--data-binary", "@-"].map(str::to_owned));
+                }
                 words.push(http.url().to_string());
-                let input = body.map(|it| String::from_utf8_lossy(it).into_owned());
                 Some(ShellCommand {
                     words,
                     input,

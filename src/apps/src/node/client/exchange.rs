@@ -35,21 +35,13 @@ pub(super) enum Resend {
     AsLoad,
 }
 
+/// A response as a transport has read it.
+type Response = (StatusCode, HeaderMap, Vec<u8>);
+
 /// Replaces both transports, for nodes that exist only in memory.
 pub type Transport = Arc<
-    dyn Fn(
-            &reqwest::Request,
-        ) -> BoxFuture<'static, Result<(StatusCode, HeaderMap, Vec<u8>), RequestError>>
-        + Send
-        + Sync,
+    dyn Fn(&reqwest::Request) -> BoxFuture<'static, Result<Response, RequestError>> + Send + Sync,
 >;
-
-/// A response as a transport has read it.
-struct Response {
-    status: StatusCode,
-    headers: HeaderMap,
-    body: Vec<u8>,
-}
 
 impl NodeClient {
     /// Sends `http`, the rendered form of `request`.
@@ -63,11 +55,7 @@ impl NodeClient {
         let mut redirects = 0;
         loop {
             let current: &reqwest::Request = redirected.as_deref().unwrap_or(http);
-            let Response {
-                status,
-                headers,
-                body,
-            } = self.deliver(current, route).await?;
+            let (status, headers, body) = self.deliver(current, route).await?;
 
             let url = current.url();
             if let Some(jar) = &request.cookies {
@@ -106,21 +94,12 @@ impl NodeClient {
         let mut is_first = true;
         loop {
             let sent = if let Some(transport) = &self.transport {
-                let sent = transport(http).await;
-                sent.map(|(status, headers, body)| Response {
-                    status,
-                    headers,
-                    body,
-                })
+                transport(http).await
             } else if let Some((connections, address)) = kept {
                 let sent = connections.send(address, http, BYTES_MAX).await;
                 sent.map_err(unanswered).map(|response| {
                     let (head, body) = response.into_parts();
-                    Response {
-                        status: head.status,
-                        headers: head.headers,
-                        body,
-                    }
+                    (head.status, head.headers, body)
                 })
             } else {
                 // Boxed, so that the other way does not pay for its size.
@@ -188,11 +167,10 @@ impl NodeClient {
         let sent = client_instead_of(&self.http, || self.another_http_client()).execute(outgoing);
         let response = node_http::without_redirects(sent).await.map_err(failed)?;
         let listener = route.connections.and_then(|it| it.listener.as_ref());
-        Ok(Response {
-            status: response.status(),
-            headers: response.headers().clone(),
-            body: body_for(listener, response, BYTES_MAX).await?,
-        })
+        let status = response.status();
+        let headers = response.headers().clone();
+        let body = body_for(listener, response, BYTES_MAX).await?;
+        Ok((status, headers, body))
     }
 }
 

@@ -88,13 +88,8 @@ impl NodeClient {
         }
         let mut http = builder.build().map_err(failed)?;
         // A request has one. That of the user comes last, after those of the URL and of the node.
-        if let Some(last) = http
-            .headers()
-            .get_all(AUTHORIZATION)
-            .iter()
-            .next_back()
-            .cloned()
-        {
+        let mut credentials = http.headers().get_all(AUTHORIZATION).iter();
+        if let Some(last) = credentials.next_back().cloned() {
             http.headers_mut().insert(AUTHORIZATION, last);
         }
         request.set_cookies(&self.node, &mut http);

@@ -46,7 +46,7 @@ impl NodeClient {
 
     /// The guess about errors, which a file with `error` does not have.
     pub(crate) fn guess(&self) -> Option<MutexGuard<'_, Guess>> {
-        self.guesses().then(|| self.cluster.guess())
+        self.guesses().then(|| self.cluster.guess.lock())
     }
 
     /// Makes `received` a failure if its body is an error, or may be one.

@@ -210,7 +210,7 @@ impl Unread<'_> {
             }
             None => None,
         };
-        let spelling = &self.client.cluster.reader.spelling;
+        let spelling = self.client.spelling();
         Box::pin(spelling.learn_from(self.written, self.request, &received, within)).await;
         let answer = Box::pin(received.read(self.request, within)).await?;
         if answer.is_success && !self.request.confirms(&answer) {

@@ -123,12 +123,8 @@ impl Response {
         client
             .judge(own, &mut judged, Purpose::Step, within)
             .await?;
-        client
-            .cluster
-            .reader
-            .spelling
-            .learn_from(request, own, &judged, within)
-            .await;
+        let spelling = client.spelling();
+        spelling.learn_from(request, own, &judged, within).await;
         let answer = judged.read(own, within).await?;
         Ok(Self {
             client: client.clone(),
@@ -317,34 +313,32 @@ impl Response {
     /// A filter that fails.
     pub async fn part_for(&self, condition: &Condition) -> Result<Part, RequestError> {
         let mut part = self.part(&condition.value).await?;
-        if Section::of(&condition.value) == Some(Section::Body)
-            && (self.received.is_undecoded || part.is_undecoded)
-            && self.meets(condition, part.value.as_ref()) == condition.denies()
-        {
-            part.doubt = part.doubt.or(doubt_of_encoding(&condition.to_string()));
-        }
-        if Section::of(&condition.value) == Some(Section::Body)
-            && self.is_list()
-            && self.meets(condition, part.value.as_ref())
-        {
-            part.doubt = self.doubt_of_messages(condition).await.or(part.doubt);
-        }
-        if matches!(
-            Section::of(&condition.value),
-            Some(Section::Headers | Section::Cookies)
-        ) && condition.test(part.value.as_ref()).is_err()
-            && let Some(Ok(typed)) = part
-                .value
-                .as_ref()
-                .and_then(Value::as_str)
-                .map(json::parse_json)
-        {
-            part.value = Some(typed);
-        }
-        if Section::of(&condition.value) == Some(Section::Status) {
-            part.doubt = self.doubt_of_status();
-            let name = self.status_name_for(condition);
-            part.value = name.map(Into::into).or(part.value);
+        match Section::of(&condition.value) {
+            Some(Section::Body) => {
+                let meets = || self.meets(condition, part.value.as_ref());
+                if (self.received.is_undecoded || part.is_undecoded)
+                    && meets() == condition.denies()
+                {
+                    part.doubt = part.doubt.or(doubt_of_encoding(&condition.to_string()));
+                }
+                if self.is_list() && meets() {
+                    part.doubt = self.doubt_of_messages(condition).await.or(part.doubt);
+                }
+            }
+            Some(Section::Headers | Section::Cookies) => {
+                if condition.test(part.value.as_ref()).is_err()
+                    && let Some(text) = part.value.as_ref().and_then(Value::as_str)
+                    && let Ok(typed) = json::parse_json(text)
+                {
+                    part.value = Some(typed);
+                }
+            }
+            Some(Section::Status) => {
+                part.doubt = self.doubt_of_status();
+                let name = self.status_name_for(condition);
+                part.value = name.map(Into::into).or(part.value);
+            }
+            None => {}
         }
         Ok(part)
     }
@@ -423,9 +417,7 @@ impl Response {
         // A step may be about an expected error, in which a key can be misspelt as well.
         let was_success = std::mem::replace(&mut received.answer.is_success, true);
         client
-            .cluster
-            .reader
-            .spelling
+            .spelling()
             .learn_from(&request, &request, &received, DONE_WITHIN)
             .await;
         Ok(Part {

@@ -94,32 +94,28 @@ impl NodeClient {
             let found = results.find(|(template, used, _)| template == text && *used == escape);
             found.map(|(.., result)| result.clone())
         });
-        match &rendered {
-            Rendered::Http(http) => {
-                let headers = http
-                    .headers()
-                    .iter()
-                    .filter(|(name, _)| is_authorization(name.as_str()));
-                headers
-                    .filter_map(|(_, it)| it.to_str().ok())
-                    .for_each(conceal_credential);
-            }
-            _ => credentials_in(&line).for_each(conceal_credential),
-        }
-        let (headers, is_written_out) = match &rendered {
-            Rendered::Http(http) => (header_lines(http.headers()), !own.text().contains("{{")),
-            _ => (Vec::new(), false),
+        let mut sent = Sent {
+            label: line.clone(),
+            line,
+            headers: Vec::new(),
+            body,
         };
-        let label = if is_written_out { own.text() } else { &line }.to_owned();
-        Ok((
-            rendered,
-            Sent {
-                label,
-                line,
-                headers,
-                body,
-            },
-        ))
+        if let Rendered::Http(http) = &rendered {
+            for (name, value) in http.headers() {
+                if is_authorization(name.as_str())
+                    && let Ok(text) = value.to_str()
+                {
+                    conceal_credential(text);
+                }
+            }
+            sent.headers = header_lines(http.headers());
+            if !own.text().contains("{{") {
+                own.text().clone_into(&mut sent.label);
+            }
+        } else {
+            credentials_in(&sent.line).for_each(conceal_credential);
+        }
+        Ok((rendered, sent))
     }
 }
 
@@ -134,6 +130,7 @@ fn shown(
         let rendered = is_rendered.then(|| result(text, escaping(own, escape)));
         rendered.flatten().unwrap_or_else(|| text.to_owned())
     };
+    let plain = |text: &str| data::fill_text(&render(text, Escape::Nothing));
     match &own.kind {
         RequestKind::Driver(_) => (own.text().to_owned(), None),
         RequestKind::Command(command) => {
@@ -141,11 +138,7 @@ fn shown(
                 Some(command) => format!("run {}", escape::joined(&escape::words(&command))),
                 None => own.text().to_owned(),
             };
-            let input = own.input.as_ref();
-            (
-                line,
-                input.map(|it| data::fill_text(&render(it, Escape::Nothing))),
-            )
+            (line, own.input.as_deref().map(plain))
         }
         RequestKind::Http {
             method,
@@ -170,17 +163,12 @@ fn shown(
                 port => format!("{method} {port}:{path}"),
             };
             if let Some(payload) = &own.payload {
-                return (
-                    line,
-                    Some(payload.shown(|it| data::fill_text(&render(it, Escape::Nothing)))),
-                );
+                return (line, Some(payload.shown(plain)));
             }
             let body = body.as_ref();
             let body = body.map(|it| render(it, Escape::of_body(it, headers)));
-            (
-                line,
-                body.map(|it| Filled::from_template(&it).body(headers)),
-            )
+            let body = body.map(|it| Filled::from_template(&it).body(headers));
+            (line, body)
         }
     }
 }

@@ -109,16 +109,10 @@ impl StreamUse {
         within: Duration,
     ) -> Result<Option<Received>, RequestError> {
         let late = |_| RequestError::TimedOut(within);
-        if let Some(first) = self.first {
-            let FirstUse {
-                rendered,
-                messages,
-                end,
-                input,
-            } = *first;
-            let mut greeting = rendered.body().filter(|_| own.takes_messages());
+        if let Some(first) = self.first.map(|it| *it) {
+            let mut greeting = first.rendered.body().filter(|_| own.takes_messages());
             let opening = async {
-                match rendered {
+                match first.rendered {
                     // A server may send no head before it has these.
                     Rendered::Http(http) if own.protocol == Protocol::Grpc => {
                         let first = greeting.take().into_iter().chain(self.message.take());
@@ -132,7 +126,7 @@ impl StreamUse {
                 Opening::Refused(received) => return Ok(Some(*received)),
                 Opening::Open(connection, head) => (connection, head),
             };
-            messages.send_replace(Some(*head));
+            first.messages.send_replace(Some(*head));
             if let Some(greeting) = greeting {
                 drop(self.stream.input.send((greeting, oneshot::channel().0)));
             }
@@ -141,7 +135,10 @@ impl StreamUse {
             self.open.open.lock().insert(self.stream.key.clone(), open);
             self.open.all.lock().push(self.stream.clone());
             tokio::spawn(async move {
-                end.send_replace(connection.follow(&messages, input, closed).await);
+                let end = connection
+                    .follow(&first.messages, first.input, closed)
+                    .await;
+                first.end.send_replace(end);
             });
         }
         let Some(message) = self.message else {
@@ -218,7 +215,7 @@ pub(super) fn has_restarted(client: &NodeClient, stream: &Stream) -> bool {
 
 impl Rendered {
     /// The body, or the input of a command.
-    fn body(&self) -> Option<String> {
+    pub(super) fn body(&self) -> Option<String> {
         match self {
             Self::Http(http) => {
                 Some(String::from_utf8_lossy(http.body()?.as_bytes()?).into_owned())

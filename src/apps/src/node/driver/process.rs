@@ -140,11 +140,8 @@ impl Driver {
 
     /// Waits for the answer to its first operation. Cancel-safe.
     pub(super) async fn started(&mut self, launch: &Launch<'_>) -> Result<(), KeyError> {
-        let Launch {
-            first,
-            start_within,
-            ..
-        } = launch;
+        let first = &launch.first;
+        let start_within = launch.start_within;
         let left = start_within.saturating_sub(self.began.elapsed());
         if self.tether.is_some()
             && let Ok(answered) = timeout(left, self.first_answer(launch)).await
@@ -174,14 +171,12 @@ impl Driver {
                 self.reply(operation, exchanged).await.map(drop)
             }
             // It ends if its node is down.
-            First::Echo(_) => {
-                self.until_mark()
-                    .await
-                    .map(drop)
-                    .map_err(|Printed { errors, .. }| {
-                        KeyError::NoAnswer(format!("{launch} ended at its start:{errors}"))
-                    })
-            }
+            First::Echo(_) => match self.until_mark().await {
+                Ok(_) => Ok(()),
+                Err(Printed { errors, .. }) => Err(KeyError::NoAnswer(format!(
+                    "{launch} ended at its start:{errors}"
+                ))),
+            },
         }
     }
 

@@ -61,16 +61,14 @@ impl KeyClient {
     /// Tries that on `lease`, unless it is known.
     async fn ends_at_errors(&self, console: &Console, mut lease: Lease) -> Result<bool, KeyError> {
         let command = console.command.text();
-        if let Some(ends) = self.client.cluster.strict_consoles().get(command) {
+        let known = &self.client.cluster.strict_consoles;
+        if let Some(ends) = known.lock().get(command) {
             lease.release();
             return Ok(*ends);
         }
         let lines = format!("{INVALID}\n{}", self.echo(console)?);
         let ends = lease.say(&lines).await.is_err();
-        self.client
-            .cluster
-            .strict_consoles()
-            .insert(command.to_owned(), ends);
+        known.lock().insert(command.to_owned(), ends);
         Ok(ends)
     }
 
@@ -135,12 +133,7 @@ impl KeyClient {
         call: Call<'_>,
         statements: &[String],
     ) -> Result<Vec<String>, KeyError> {
-        let within = self
-            .client
-            .connection
-            .clone()
-            .unwrap_or_default()
-            .answer_within();
+        let within = self.answer_within();
         let echo = self.echo(console)?;
         let lease = self.lease_console(console, START_WITHIN.saturating_add(within));
         let mut lease = lease.await?;
@@ -149,19 +142,16 @@ impl KeyClient {
             let mut complaint = None;
             for statement in statements {
                 self.note_statement(|| statement.clone());
-                let printed =
-                    lease
-                        .say(&format!("{statement}\n{echo}"))
-                        .await
-                        .map_err(|printed| {
-                            let is_last = answers.len() + 1 == statements.len();
-                            let refusal = if is_last {
-                                possible_refusal(call, statement, &echo, &printed)
-                            } else {
-                                &printed.errors
-                            };
-                            ended(statement, &printed.errors, signs, refusal)
-                        })?;
+                let said = lease.say(&format!("{statement}\n{echo}")).await;
+                let printed = said.map_err(|printed| {
+                    let is_last = answers.len() + 1 == statements.len();
+                    let refusal = if is_last {
+                        possible_refusal(call, statement, &echo, &printed)
+                    } else {
+                        &printed.errors
+                    };
+                    ended(statement, &printed.errors, signs, refusal)
+                })?;
                 if !printed.errors.is_empty() {
                     complaint = Some(format!("`{statement}`:{}", printed.errors));
                 }

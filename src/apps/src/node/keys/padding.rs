@@ -27,7 +27,7 @@ pub(crate) struct Padding(RangeInclusive<usize>);
 /// Gives each value that is written to the cluster of `node` one of these `sizes`. Returns `false` if it has no application file, or has other sizes already.
 pub fn pad_values(node: &NodeHandle, sizes: RangeInclusive<usize>) -> bool {
     let cluster = node.context.get::<ClusterState>();
-    let cluster = cluster.filter(|it| it.has_client());
+    let cluster = cluster.filter(|it| it.file.has_client());
     cluster.is_some_and(|it| it.padding.set(Padding(sizes)).is_ok())
 }
 

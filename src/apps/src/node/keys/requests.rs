@@ -9,7 +9,7 @@ use trellis_requests::{
 };
 
 use super::{
-    ANSWER_WITHIN, Call, KeyClient, KeyConnection,
+    ANSWER_WITHIN, Call, KeyClient,
     call::READ,
     classify::{Class, Content, Doubt, Operation, Said, classify},
     missing::{Message, is_nothing},
@@ -65,12 +65,7 @@ impl KeyClient {
             return Ok(());
         };
         let request = call.request(keys)?.text();
-        match self
-            .client
-            .cluster
-            .missing_keys()
-            .recognises(request, call.key, &message)
-        {
+        match self.missing_keys().recognises(request, call.key, &message) {
             Some(false) => Err(message.error),
             Some(true) | None => Ok(()),
         }
@@ -88,23 +83,20 @@ impl KeyClient {
                 || is_error_line(value)
                 || matches!(value.as_str(), "" | "null"))
         {
-            self.client
-                .cluster
-                .lookalikes()
-                .insert((call.key.to_owned(), value.to_string()));
+            let entry = (call.key.to_owned(), value.to_string());
+            self.client.cluster.lookalikes.lock().insert(entry);
         }
-        let sent: BoxFuture<_> = Box::pin(self.send_call(keys, call, call.request(keys)?));
+        let request = call.request(keys)?;
+        let sent: BoxFuture<_> = Box::pin(self.send_call(keys, call, request));
         let exchange = sent
             .await
             .map_err(|error| KeyError::NoAnswer(readable::in_one_line(&error)))?;
-        let Exchange {
-            request, received, ..
-        } = &exchange;
+        let received = &exchange.received;
         let is_grpc = request.protocol == Protocol::Grpc;
         let status = received.answer.status;
         let busy = if is_grpc { grpc::BUSY } else { BUSY };
         if busy.contains(&status) {
-            *self.client.cluster.last_busy() = Some(Instant::now());
+            *self.client.cluster.last_busy.lock() = Some(Instant::now());
         }
         let (content, problem) = match content(request, received).await {
             Ok(content) => (content, String::new()),
@@ -152,8 +144,7 @@ impl KeyClient {
         request: &'a Request,
     ) -> Result<Exchange<'a>, RequestError> {
         let operands = self.operands_for(request, call);
-        let connection = self.client.connection.as_ref();
-        let within = connection.map_or(ANSWER_WITHIN, KeyConnection::answer_within);
+        let within = self.answer_within();
         let mut received = self
             .client
             .send_unfiltered(request, &operands, within)
@@ -169,7 +160,7 @@ impl KeyClient {
         let purpose = match call.action {
             Action::Write { .. } | Action::Delete if request.filter.is_none() => Purpose::Change,
             _ if call.is_lookup() => Purpose::Lookup {
-                has_written: self.client.cluster.missing_keys().has_written(),
+                has_written: self.missing_keys().has_written(),
             },
             _ => Purpose::Operation,
         };
@@ -223,17 +214,13 @@ impl KeyClient {
     /// Whether `value`, which looks like an error or like no value, was written to the key of `call`.
     fn was_written(&self, call: Call<'_>, value: &str) -> bool {
         let entry = (call.key.to_owned(), value.to_owned());
-        self.client.cluster.lookalikes().contains(&entry)
+        self.client.cluster.lookalikes.lock().contains(&entry)
     }
 
     /// The message that a lookup has got in place of a value, unless the file says what that means.
     fn message(&self, exchange: &Exchange<'_>, class: &Class) -> Option<Message> {
-        let Exchange {
-            call,
-            request,
-            received,
-            ..
-        } = exchange;
+        let Exchange { call, request, .. } = *exchange;
+        let received = &exchange.received;
         let Answer { status, text, .. } = &received.answer;
         // Most tools fail for a missing key. Without a server, no broken connection can be the cause.
         let is_exit_code = self.client.file.is_serverless && *status > 0;
@@ -275,26 +262,18 @@ impl KeyClient {
     }
 
     fn note_success(&self, exchange: &Exchange<'_>, result: &Value) {
-        let Exchange {
-            call,
-            request,
-            received,
-            ..
-        } = exchange;
-        self.client.cluster.missing_keys().note(
-            self.client.node().name(),
-            *call,
-            request.text(),
-            result,
-        );
+        let Exchange { call, request, .. } = *exchange;
+        let node = self.client.node().name();
+        self.missing_keys().note(node, call, request.text(), result);
         let Some(mut guess) = self.client.guess() else {
             return;
         };
+        let body = exchange.received.body();
         match (call.action, result) {
             (Action::Write { value } | Action::Enqueue { value }, _)
                 if request.filter.is_none() =>
             {
-                guess.writes.note_write(call.key, value, received.body());
+                guess.writes.note_write(call.key, value, body);
             }
             (Action::Read { .. } | Action::Dequeue { .. }, Value::String(value)) => {
                 guess.writes.note_read(call.key, value);
@@ -317,12 +296,8 @@ impl KeyClient {
         class: Class,
         problem: &str,
     ) -> KeyError {
-        let Exchange {
-            call,
-            request,
-            received,
-            ..
-        } = exchange;
+        let Exchange { call, request, .. } = *exchange;
+        let received = &exchange.received;
         let text = |more: &str| self.describe(exchange, more);
         match (class, self.client.unfollowed(request, received)) {
             (Class::Refused, _) => KeyError::Refused(text("")),

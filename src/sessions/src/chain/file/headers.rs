@@ -110,7 +110,7 @@ impl Headers {
                 outputs: Vec::new(),
             })
         };
-        let transactions = match (found.transfers(), &found.transactions) {
+        let transactions = match (&found.transfers, &found.transactions) {
             (Some(transfers), _) => Some(transfers.iter().map(|it| self.transfer(it)).collect()),
             (None, Some(ids)) => Some(ids.iter().map(transaction).collect::<Asked<_>>()),
             (None, None) => None,
@@ -164,30 +164,23 @@ impl Headers {
                     self.kept.lock().long_walk = Some(Instant::now());
                 }
             }
+            let has_slot = last.block.slot.is_some();
             let found = match self.get(id).await {
                 // Slots are counted from the end of a walk, so one error must not end it.
-                Ok(None)
-                | Err(SourceError {
-                    kind: SourceErrorKind::Node { .. },
-                    ..
-                }) if last.block.slot.is_some() => self.get(id).await,
+                Ok(None) if has_slot => self.get(id).await,
+                Err(error) if has_slot && error.code().is_some() => self.get(id).await,
                 found => found,
             };
             let parent = match found {
                 Ok(Some(parent)) => parent,
                 // The next call continues the list.
-                Err(SourceError {
-                    kind: SourceErrorKind::RateLimited { .. },
-                    ..
-                }) if deadline.is_some() => break,
+                Err(error) if error.is_rate_limited() && deadline.is_some() => break,
                 // Some nodes answer with an error for a block that they have pruned.
-                Err(error) if !matches!(error.kind, SourceErrorKind::Node { .. }) => {
-                    return Err(error);
-                }
+                Err(error) if error.code().is_none() => return Err(error),
                 Ok(None) | Err(_) => break,
             };
             let gap = last.number.saturating_sub(parent.number);
-            if gap == 0 || gap > 1 && last.block.slot.is_none() {
+            if gap == 0 || gap > 1 && !has_slot {
                 let (number, below) = (last.number, parent.number);
                 let problem = format!(
                     "the parent of block {number} has the number {below}; numbers must fall, and only a `slot` may have gaps"

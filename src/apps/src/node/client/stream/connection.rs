@@ -64,46 +64,31 @@ pub(super) async fn open(
     own: &Request,
     rendered: Rendered,
 ) -> Result<Opening, RequestError> {
-    match rendered {
-        Rendered::Http(http) => open_http(client, own, *http).await,
+    let (connection, status, headers) = match rendered {
+        Rendered::Http(http) if own.protocol == Protocol::Socket => {
+            match client.open_socket(own, *http).await? {
+                Ok((socket, headers)) => (Connection::Socket(socket), StatusCode::OK, headers),
+                Err(refusal) => return Ok(Opening::Refused(refusal.into())),
+            }
+        }
+        Rendered::Http(http) => match client.begin_response(own, *http).await? {
+            Ok(response) => {
+                let (status, headers) = (response.status(), response.headers().clone());
+                (Connection::Body(response.into()), status, headers)
+            }
+            Err(refusal) => return Ok(Opening::Refused(refusal.into())),
+        },
         Rendered::Command(line, _) | Rendered::Driver(line) => {
             let (child, tether) = client.spawn(&line, Stdio::piped())?;
-            let head = EventStream::of_messages(StatusCode::OK, HeaderMap::new());
-            Ok(Opening::Open(
-                Connection::Command {
-                    child: child.into(),
-                    _tether: tether,
-                },
-                head.into(),
-            ))
+            let command = Connection::Command {
+                child: child.into(),
+                _tether: tether,
+            };
+            (command, StatusCode::OK, HeaderMap::new())
         }
-    }
-}
-
-async fn open_http(
-    client: &NodeClient,
-    own: &Request,
-    http: reqwest::Request,
-) -> Result<Opening, RequestError> {
-    let opened = if own.protocol == Protocol::Socket {
-        client
-            .open_socket(own, http)
-            .await?
-            .map(|(socket, headers)| {
-                let head = EventStream::of_messages(StatusCode::OK, headers);
-                (Connection::Socket(socket), head)
-            })
-    } else {
-        client.begin_response(own, http).await?.map(|response| {
-            let status = response.status();
-            let head = EventStream::of_messages(status, response.headers().clone());
-            (Connection::Body(response.into()), head)
-        })
     };
-    Ok(match opened {
-        Ok((connection, head)) => Opening::Open(connection, head.into()),
-        Err(refusal) => Opening::Refused(refusal.into()),
-    })
+    let head = EventStream::of_messages(status, headers);
+    Ok(Opening::Open(connection, head.into()))
 }
 
 impl Connection {
@@ -244,12 +229,8 @@ impl Collector<'_> {
     }
 
     fn add_bytes(&mut self, bytes: &[u8]) -> Ended<()> {
-        if self
-            .stream
-            .borrow()
-            .as_ref()
-            .is_some_and(|it| EventStream::are_events(&it.headers))
-        {
+        let has_events = |stream: &EventStream| EventStream::are_events(&stream.headers);
+        if self.stream.borrow().as_ref().is_some_and(has_events) {
             return self.keep(bytes.len(), |stream| stream.push(bytes));
         }
         for message in self.splitter.push(bytes) {

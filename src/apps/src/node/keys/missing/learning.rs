@@ -38,12 +38,7 @@ impl KeyClient {
         message: Message,
     ) -> Result<Value, KeyError> {
         let request = call.request(keys)?.text();
-        let is_nothing = || {
-            self.client
-                .cluster
-                .missing_keys()
-                .recognises(request, call.key, &message)
-        };
+        let is_nothing = || self.missing_keys().recognises(request, call.key, &message);
         if is_nothing().is_none() {
             let _turn = self.client.cluster.learning.lock().await;
             if is_nothing().is_none() {
@@ -58,7 +53,7 @@ impl KeyClient {
             return Err(message.error);
         }
         // Some servers hide all errors behind one message. So a written key is gone only if reads work just now.
-        let is_written = self.client.cluster.missing_keys().keys.get(call.key) == Some(&true);
+        let is_written = self.missing_keys().keys.get(call.key) == Some(&true);
         if is_written && call.action.kind() == ClientKind::Keys {
             self.aside()
                 .find_present(keys, call)
@@ -77,32 +72,19 @@ impl KeyClient {
             .ok()?;
         if node.finds(keys, call.with_key(&present)).await {
             let request = call.request(keys).ok()?.text().to_owned();
-            self.client
-                .cluster
-                .missing_keys()
-                .wordings
-                .insert(request, wording);
+            self.missing_keys().wordings.insert(request, wording);
         }
         Some(())
     }
 
     /// Repeats a dequeue right after the queue's last message, since a queue of another name may not exist. Returns a message that it has taken.
     async fn learn_from_drained(&self, keys: &KeyRequests, call: Call<'_>) -> Option<Value> {
-        let queue = self
-            .client
-            .cluster
-            .missing_keys()
-            .queue
-            .take_if(|it| it == call.key)?;
+        let queue = self.missing_keys().queue.take_if(|it| it == call.key)?;
         let request = call.request(keys).ok()?.text().to_owned();
         match self.usual_wording(keys, call).await {
             Ok(wording) => {
                 let wording = wording.map(|it| it.replace(&queue, NEVER_WRITTEN));
-                self.client
-                    .cluster
-                    .missing_keys()
-                    .wordings
-                    .insert(request, wording);
+                self.missing_keys().wordings.insert(request, wording);
                 None
             }
             Err(taken) => taken,
@@ -137,8 +119,6 @@ impl KeyClient {
     /// A node, and a key or a log in which `call` finds a value there.
     async fn find_present(&self, keys: &KeyRequests, call: Call<'_>) -> Option<(Self, String)> {
         let candidates = self
-            .client
-            .cluster
             .missing_keys()
             .candidates(self.client.node().name(), call);
         for key in candidates {
@@ -147,8 +127,7 @@ impl KeyClient {
             }
         }
         // Borrowed nodes are changed only by a scenario that writes to them anyway.
-        let may_write =
-            self.client.node().is_managed() || self.client.cluster.missing_keys().has_written();
+        let may_write = self.client.node().is_managed() || self.missing_keys().has_written();
         if !may_write || call.action.kind() != ClientKind::Keys {
             return None;
         }
