@@ -107,11 +107,9 @@ impl ScenarioApp {
         let mut missing = BTreeSet::new();
         for Needed { app, nodes, .. } in self.needed() {
             let kinds: BTreeSet<_> = nodes.names.iter().map(|it| nodes.kinds.get(it)).collect();
-            missing.extend(
-                kinds
-                    .into_iter()
-                    .flat_map(|kind| app.missing_as(kind, deployer)),
-            );
+            for kind in kinds {
+                missing.extend(app.missing_as(kind, deployer));
+            }
         }
         let file = self.file.as_ref().map(FileApp::file);
         let file = kind.and_then(|kind| file?.kind(kind).ok()).or(file);
@@ -198,14 +196,9 @@ impl Needed<'_> {
 
     /// The same with an application and dependencies that the caller has configured.
     pub fn run_by(&self, app: Arc<dyn Application>, dependencies: Vec<Dependency>) -> Dependency {
+        let names = self.nodes.names.iter().cloned();
         let sources = ScenarioSources::Managed {
-            nodes: self
-                .nodes
-                .names
-                .iter()
-                .cloned()
-                .map(ManagedNode::new)
-                .collect(),
+            nodes: names.map(ManagedNode::new).collect(),
             external: Vec::new(),
         };
         let mut spec = ScenarioSpec::new(app.name().clone(), sources);
@@ -241,15 +234,11 @@ impl<A: Application> From<A> for ScenarioApp {
     fn from(application: A) -> Self {
         let any: &dyn Any = &application;
         let file = any.downcast_ref::<FileApp>().cloned();
+        let kv = file.as_ref().and_then(FileKv::of);
+        let chain = file.as_ref().and_then(FileChain::of);
         Self {
-            kv: file
-                .as_ref()
-                .and_then(FileKv::of)
-                .map(|kv| Arc::new(kv) as _),
-            chain: file
-                .as_ref()
-                .and_then(FileChain::of)
-                .map(|chain| Arc::new(chain) as _),
+            kv: kv.map(|kv| Arc::new(kv) as _),
+            chain: chain.map(|chain| Arc::new(chain) as _),
             file,
             ..Self::shared(Arc::new(application))
         }

@@ -16,7 +16,7 @@ pub(crate) mod finality;
 mod guards;
 mod invariants;
 mod ledger;
-mod options;
+pub(crate) mod options;
 mod pace;
 mod peers;
 mod port;

@@ -72,6 +72,23 @@ impl StepError {
         self
     }
 
+    /// This error, but inconclusive in place of a violation.
+    pub(crate) fn without_blame(self) -> Self {
+        if self.is_violation() {
+            self.with_kind(VerdictKind::Inconclusive)
+        } else {
+            self
+        }
+    }
+
+    pub(crate) fn is_violation(&self) -> bool {
+        self.kind == Some(VerdictKind::Violation)
+    }
+
+    pub(crate) fn is_inconclusive(&self) -> bool {
+        self.kind == Some(VerdictKind::Inconclusive)
+    }
+
     /// An error of the same kind with another message.
     #[must_use]
     pub fn with_text(&self, text: impl Into<String>) -> Self {

@@ -22,6 +22,7 @@ pub use chain::{
         SigningAudit, Unsigned, driver_lacks,
     },
     epochs::ChainClock,
+    options::genesis_funds,
     resending::{until_admitted, until_admitted_once},
     search::{Reception, Sought, transaction_in},
     time_unit::TimeUnit,

@@ -133,12 +133,7 @@ impl<'a> Probes<'a> {
         };
         let within = probe_within(&**self.0.app());
         let answer = timeout(within, probe).await;
-        answer.unwrap_or_else(|_| {
-            Err(format!(
-                "no answer within {within:?}",
-                within = readable::rounded(within)
-            ))
-        })
+        answer.map_err(|_| format!("no answer within {:?}", readable::rounded(within)))?
     }
 }
 

@@ -134,7 +134,7 @@ impl AppRegistry {
             None if is_toml(name.as_ref()) => Ok(self.load(name.as_ref())?),
             None => Err(FindError::Unknown {
                 name: name.to_owned(),
-                known: self.names().collect::<Vec<_>>().join(", "),
+                known: joined(self.names(), ", "),
             }),
         }
     }
@@ -247,11 +247,7 @@ impl AppRegistry {
         {
             let app = (entry.load)()?;
             // Only paths are checked for cycles, not names.
-            if app
-                .file
-                .as_ref()
-                .is_none_or(|it| it.file().needs.is_empty())
-            {
+            if app.file.iter().all(|it| it.file().needs.is_empty()) {
                 return self.resolve(app);
             }
         }

@@ -57,7 +57,8 @@ impl Waiter {
     ) -> StepResult<T> {
         let deadline = Deadline::after(within);
         let done = self.supervised(needs, goal, within, seen, work).await?;
-        judged(deadline, goal).map(|()| done)
+        let stalled = |error| StepError::from(error).within(format!("waited for {goal}"));
+        deadline.check().map(|()| done).map_err(stalled)
     }
 
     /// Like [`Waiter::watched`], where `within` is a limit and no part of a claim. A stall only makes it longer.
@@ -158,18 +159,10 @@ impl StepError {
         if error.reason != WaitReason::Timeout {
             return Self::environment(text);
         }
-        match error
-            .last
-            .as_ref()
-            .filter(|_| error.last_age <= Some(error.waited))
-        {
+        let is_of_wait = error.last_age <= Some(error.waited);
+        match error.last.as_ref().filter(|_| is_of_wait) {
             Some(last) => Self::of(VerdictKind::of_unmet(is_complete(&last.snapshot)), text),
             None => Self::inconclusive(format!("{text}; no poll ended in that time")),
         }
     }
-}
-
-fn judged(deadline: Deadline, goal: &str) -> StepResult {
-    let checked = deadline.check();
-    checked.map_err(|it| StepError::from(it).within(format!("waited for {goal}")))
 }

@@ -126,12 +126,10 @@ impl ChainSession {
         let waited = self.confirm_unless(stall, voters(wallets), goal, within, all);
         waited.await.map_err(|error| {
             let error = error.with_text(format!("{error}\n{}", self.describe_wallets(wallets)));
-            match error.kind() {
-                Some(VerdictKind::Violation) if !is_refuted => {
-                    error.with_kind(VerdictKind::Inconclusive)
-                }
-                _ => Absent::PaymentsOf(&wrong).blame(self, error),
+            if !is_refuted {
+                return error.without_blame();
             }
+            Absent::PaymentsOf(&wrong).blame(self, error)
         })
     }
 
@@ -147,10 +145,7 @@ impl ChainSession {
         predicate: impl Fn(&Inclusion) -> bool + Sync,
     ) -> StepResult<Evidence> {
         let name = wallet.map(|wallet| &wallet.wallet.name);
-        let owner = name.map_or_else(
-            || "the scenario".to_owned(),
-            |name| format!("wallet {name}"),
-        );
+        let owner = name.map_or("the scenario".to_owned(), |name| format!("wallet {name}"));
         let sent = self.sent().into_iter();
         let sent = sent.filter(|sent| name.is_none_or(|name| sent.wallet == *name));
         let ids: Vec<TxId> = sent.map(|sent| sent.id).collect();

@@ -80,7 +80,7 @@ impl ChainSession {
         };
         confirmed.map_err(|error| {
             let why = match &*reading.borrow() {
-                _ if error.kind() != Some(VerdictKind::Violation) => return error,
+                _ if !error.is_violation() => return error,
                 Reading::Unmet => return error,
                 Reading::Met(_) => "the condition was met after the last poll".to_owned(),
                 Reading::Unknown(why) => why.clone(),
@@ -101,10 +101,10 @@ impl ChainSession {
         let mut blocks = Vec::new();
         'chains: while chains.changed().await.is_ok() {
             let chain = Arc::clone(&chains.borrow_and_update());
-            while read
-                .pop_if(|last| chain.binary_search(last).is_err())
-                .is_some()
+            while let Some(last) = read.last()
+                && chain.binary_search(last).is_err()
             {
+                read.pop();
                 blocks.pop();
             }
             let known = chain.partition_point(|it| Some(it) <= read.last());

@@ -190,13 +190,8 @@ impl ChainSession {
         let mut submissions = Vec::new();
         for (index, node) in nodes.iter().enumerate() {
             let (outputs, source) = (outputs(index), self.source(node)?);
-            let signed = self.sign(
-                wallet,
-                &coins,
-                Payload::Payment(&outputs),
-                &[],
-                fee(coins.len()),
-            );
+            let payment = Payload::Payment(&outputs);
+            let signed = self.sign(wallet, &coins, payment, &[], fee(coins.len()));
             let BuiltTransaction { signed, effect, .. } = signed.await?;
             built.push(effect.id);
             submissions.push(async move { until_admitted(|| source.submit(&signed)).await });
@@ -277,9 +272,7 @@ fn select_coins(
     needed: impl Fn(usize) -> u128,
 ) -> Option<Coins> {
     let mut coins: Coins = coins.into_iter().collect();
-    coins.sort_by(|(left_id, left), (right_id, right)| {
-        right.cmp(left).then_with(|| left_id.cmp(right_id))
-    });
+    coins.sort_by(|(left_id, left), (right_id, right)| (right, left_id).cmp(&(left, right_id)));
     let mut sum = 0;
     let count = (1..=coins.len()).find(|count| {
         sum += u128::from(coins[count - 1].1);

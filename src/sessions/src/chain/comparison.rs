@@ -24,7 +24,8 @@ pub(super) struct Comparison {
     pub(super) peers: Arc<Mutex<PublicPeers>>,
     pub(super) observer: SyncObserver,
     pub(super) watch: OnceLock<SyncWatch>,
-    pub(super) claims: Claims,
+    /// The task of each claim. That of a failed one has ended.
+    pub(super) claims: Mutex<Vec<UnboundedSender<Checkpoint>>>,
 }
 
 impl Default for Comparison {
@@ -33,14 +34,10 @@ impl Default for Comparison {
             peers: Arc::default(),
             observer: SyncObserver::new(SyncRules::default()),
             watch: OnceLock::new(),
-            claims: Claims::default(),
+            claims: Mutex::default(),
         }
     }
 }
-
-/// The task of each claim. That of a failed one has ended.
-#[derive(Default)]
-pub(super) struct Claims(pub(super) Mutex<Vec<UnboundedSender<Checkpoint>>>);
 
 /// Asks a claim for a new confirmation.
 pub(super) struct Checkpoint {

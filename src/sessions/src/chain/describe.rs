@@ -1,7 +1,5 @@
 //! Descriptions of an observed chain, for error messages and progress.
 
-use std::fmt::Write as _;
-
 use trellis_chain::{ChainView, NO_BLOCK, NodeView, Reorg};
 
 /// The heads of all nodes, one line for each.
@@ -11,12 +9,10 @@ pub fn describe_chain(view: &ChainView) -> String {
         None => "no head is known".to_owned(),
     };
     if let Some(common) = &view.common_final {
-        write!(text, ", final for all {common}").expect("a String takes any text");
+        text = format!("{text}, final for all {common}");
     }
-    for node in view.nodes.values() {
-        write!(text, "\n  {}: {}", node.name, describe_node(view, node))
-            .expect("a String takes any text");
-    }
+    let line = |node: &NodeView| format!("\n  {}: {}", node.name, describe_node(view, node));
+    text.extend(view.nodes.values().map(line));
     text
 }
 

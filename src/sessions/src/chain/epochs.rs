@@ -95,13 +95,10 @@ impl ChainClock<'_> {
         let seen = || {
             observation
                 .latest()
-                .map_or_else(String::new, |it| describe(&it.snapshot))
+                .map_or_default(|it| describe(&it.snapshot))
         };
-        let waited = self
-            .chain
-            .waiter()
-            .watched(needs, &goal, within, seen, wait)
-            .await?;
+        let waiter = self.chain.waiter();
+        let waited = waiter.watched(needs, &goal, within, seen, wait).await?;
         waited.map_err(|error| {
             StepError::of_wait(&error, describe, |times| self.answers(times).is_some())
         })?;
@@ -139,14 +136,11 @@ impl ChainClock<'_> {
     }
 
     fn describe(&self, times: &Times) -> String {
-        let lines = self
-            .asked()
-            .into_iter()
-            .map(|node| match times.get(node.as_str()) {
-                Some(Ok(now)) => format!("{node}: {} {now}", self.unit),
-                Some(Err(error)) => format!("{node}: no answer ({error})"),
-                None => format!("{node}: not polled"),
-            });
-        lines.collect::<Vec<_>>().join("; ")
+        let line = |node: NodeName| match times.get(node.as_str()) {
+            Some(Ok(now)) => format!("{node}: {} {now}", self.unit),
+            Some(Err(error)) => format!("{node}: no answer ({error})"),
+            None => format!("{node}: not polled"),
+        };
+        readable::joined(self.asked().into_iter().map(line), "; ")
     }
 }

@@ -304,10 +304,8 @@ impl ChainDeployment for FileChain {
     ) -> StepResult<Option<String>> {
         let pays_owner = self.table.mines_for_owner();
         if !pays_owner
-            && self
-                .accounts
-                .as_ref()
-                .is_some_and(|it| !it.is_wallet_of(node, owner))
+            && let Some(accounts) = &self.accounts
+            && !accounts.is_wallet_of(node, owner)
         {
             return Err(StepError::mistake(
                 "cannot mine for a wallet: `chain.mine` does not use `owner`; write {{ owner }} into it",

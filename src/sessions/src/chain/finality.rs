@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use trellis_chain::ChainView;
-use trellis_domain::{Impact, NodeHandle, NodeName, Operation, VerdictKind};
+use trellis_domain::{Impact, NodeHandle, NodeName, Operation};
 use trellis_macros::async_trait;
 use trellis_runtime::{Excuses, OperationHook};
 
@@ -26,10 +26,8 @@ impl OperationHook for LastLook {
         if Impact::of(operation).silences() && handle.is_ok_and(|it| it.state.is_running()) {
             for unchecked in self.0.check_finality().await {
                 let journal = self.0.cluster().journal();
-                journal.note(unchecked_note(
-                    &unchecked,
-                    &format!("before {node} went down"),
-                ));
+                let when = format!("before {node} went down");
+                journal.note(unchecked_note(&unchecked, &when));
             }
         }
         Box::new(())
@@ -136,12 +134,10 @@ impl ChainSession {
         let waited = waited.await;
         let mut hidden = self.finality().hidden.lock();
         hidden.retain(|node, _| !asked.contains(node));
-        let (Err(mut error), None) = (waited, background_failure(cluster.journal())) else {
+        let (Err(error), None) = (waited, background_failure(cluster.journal())) else {
             return;
         };
-        if error.kind() == Some(VerdictKind::Violation) {
-            error = error.with_kind(VerdictKind::Inconclusive);
-        }
+        let error = error.without_blame();
         for node in open {
             let context = format!("cannot tell whether {node} has replaced a final block");
             hidden.insert(node, error.clone().within(context));

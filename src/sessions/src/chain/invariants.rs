@@ -75,11 +75,11 @@ impl ChainSession {
         let mut no_stall = |_: &ChainView| None;
         let reached = self.reach(&mut no_stall, Needs::AnyNode, &goal, within, &mut is_over);
         // Blocks are not counted in an incomplete view, so they may have come.
-        let last = reached.await.map_err(|error| match error.kind() {
-            Some(VerdictKind::Violation) => error.with_kind(VerdictKind::of_unmet(is_complete)),
-            _ => error,
-        })?;
-        guard.conclude(&last)
+        match reached.await {
+            Ok(last) => guard.conclude(&last),
+            Err(error) if is_complete => Err(error),
+            Err(error) => Err(error.without_blame()),
+        }
     }
 }
 
@@ -120,10 +120,8 @@ impl<'a> Guard<'a> {
         if sighting == Sighting::True {
             self.tally.count(answering(view));
         }
-        if let Err(lapse) = self
-            .monitor
-            .advance(Instant::now().into_std(), sighting.clone())
-        {
+        let now = Instant::now().into_std();
+        if let Err(lapse) = self.monitor.advance(now, sighting.clone()) {
             self.failure = Some(lapse);
         }
         sighting

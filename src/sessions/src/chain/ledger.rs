@@ -26,7 +26,7 @@ impl ChainSession {
             .confirm(Witnesses::Any, &goal, within, is_reached)
             .await;
         confirmed.map_err(|error| match self.doubt_about_named() {
-            Some(doubt) if error.kind() == Some(VerdictKind::Violation) => {
+            Some(doubt) if error.is_violation() => {
                 StepError::inconclusive(format!("{doubt}\n{error}"))
             }
             _ => Absent::Payments.blame(self, error),
@@ -89,7 +89,7 @@ impl ChainSession {
         };
         let confirmed = self.confirm(Witnesses::All, GOAL, within, is_reached).await;
         let evidence = confirmed.map_err(|error| match explained(problem, error) {
-            error if refutation.is_none() && error.kind() == Some(VerdictKind::Violation) => {
+            error if refutation.is_none() && error.is_violation() => {
                 explained(self.doubt_about_named(), error).with_kind(VerdictKind::Inconclusive)
             }
             error => error,
@@ -146,15 +146,9 @@ impl ChainSession {
                 }
                 problem.is_none()
             };
-            let waited = self
-                .wait_for(
-                    Needs::Nothing,
-                    GOAL,
-                    self.blocks_within(1, CAUGHT_UP_WITHIN),
-                    is_reached,
-                )
-                .await;
-            let (Err(error), Some(_)) = (waited, &problem) else {
+            let within = self.blocks_within(1, CAUGHT_UP_WITHIN);
+            let waited = self.wait_for(Needs::Nothing, GOAL, within, is_reached);
+            let (Err(error), Some(_)) = (waited.await, &problem) else {
                 return;
             };
             // A node that is still catching up has lost nothing.

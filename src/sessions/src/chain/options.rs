@@ -7,7 +7,7 @@ use std::{
 
 use trellis_domain::{ExternalNode, NodeName};
 
-use super::ChainApp;
+use super::{AccountRef, ChainApp, driver::FUNDS_OF_NODE};
 use crate::StepResult;
 
 /// The options of a chain. Unset options have the application's default.
@@ -52,6 +52,19 @@ impl ChainOptions {
         self.existing_deployment = app.existing_deployment(nodes).await?;
         Ok(())
     }
+}
+
+/// The funds that `options` ask for in a genesis block: each account with the number of its outputs and the value of each.
+pub fn genesis_funds(options: &ChainOptions) -> impl Iterator<Item = (AccountRef, u64, u64)> {
+    let users = options.resources.iter().map(|it| {
+        let account = AccountRef::Index(it.account_index);
+        (account, it.token_count, it.token_amount)
+    });
+    let sponsor = options.sponsor.iter();
+    let sponsor = sponsor.map(|it| (AccountRef::Sponsor, it.tokens, it.value));
+    let nodes = options.nodes.iter();
+    let nodes = nodes.map(|node| (AccountRef::Node(node.clone()), 1, FUNDS_OF_NODE));
+    users.chain(sponsor).chain(nodes)
 }
 
 /// Outputs of one account in the genesis block.

@@ -14,12 +14,11 @@ use trellis_domain::{
 use trellis_macros::async_trait;
 use trellis_observation::{DynError, ObservedSource, SourceProvider};
 use trellis_report::{Fact, SyncFact};
-use trellis_runtime::NodeSources;
 
 use super::{
     ChainSession,
-    comparison::{Comparison, PublicPeers},
-    session::ChainSources,
+    comparison::PublicPeers,
+    session::{ChainSources, sources},
 };
 use crate::{StepError, StepResult};
 
@@ -41,13 +40,8 @@ impl ChainSession {
     /// # Errors
     /// No public peer, or a node without the necessary endpoints.
     pub fn sync(&self) -> StepResult<&SyncWatch> {
-        let Comparison {
-            peers,
-            observer,
-            watch,
-            ..
-        } = self.comparison();
-        if peers.lock().clients.is_empty() {
+        let comparison = self.comparison();
+        if comparison.peers.lock().clients.is_empty() {
             return Err(StepError::mistake(
                 "no public peers are known; add the step `I have public cryptarchia endpoint peers:`",
             ));
@@ -55,14 +49,13 @@ impl ChainSession {
         for node in self.followers() {
             self.source(&node)?;
         }
-        Ok(watch.get_or_init(|| {
+        Ok(comparison.watch.get_or_init(|| {
+            let observer = &comparison.observer;
             let cluster = self.cluster();
-            let deployment = Arc::clone(self.deployment());
-            let client = move |node: &NodeHandle| deployment.source(node).ok();
             let sources = Sources {
                 inventory: cluster.inventory().clone(),
-                clients: NodeSources::new(cluster.inventory().clone(), Box::new(client)),
-                peers: Arc::clone(peers),
+                clients: sources(cluster, self.deployment()),
+                peers: Arc::clone(&comparison.peers),
             };
             let observation =
                 cluster.observe_sources(observer.clone(), sources, SyncObserver::config());

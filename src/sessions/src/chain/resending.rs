@@ -31,11 +31,9 @@ pub async fn until_admitted_once<T, F>(call: impl Fn() -> F) -> Result<T, Source
 where
     F: Future<Output = Result<T, SourceError>>,
 {
-    repeat(call, |error| match error.kind {
-        SourceErrorKind::Node { code: 503, .. } => None,
-        _ => pause_and_patience(error),
-    })
-    .await
+    let unless_503 =
+        |error: &SourceError| pause_and_patience(error).filter(|_| error.code() != Some(503));
+    repeat(call, unless_503).await
 }
 
 async fn repeat<T, F>(

@@ -308,11 +308,8 @@ impl ChainSession {
     pub async fn reorg(&self, predicate: impl Fn(&Reorg) -> bool) -> Option<Reorg> {
         let mut events = self.0.chain.subscribe_from(self.0.begun);
         while let Some(backlog) = events.next().await {
-            if let Some(reorg) = backlog
-                .events()
-                .filter_map(ChainEvent::reorg)
-                .find(|reorg| predicate(reorg))
-            {
+            let mut reorgs = backlog.events().filter_map(ChainEvent::reorg);
+            if let Some(reorg) = reorgs.find(|reorg| predicate(reorg)) {
                 return Some(reorg.clone());
             }
         }
@@ -426,7 +423,7 @@ fn observation(name: &str) -> ObservationConfig {
         .with_poll_timeout(POLL_WITHIN)
 }
 
-fn sources(cluster: &Cluster, deployment: &Arc<dyn ChainDeployment>) -> ChainSources {
+pub(super) fn sources(cluster: &Cluster, deployment: &Arc<dyn ChainDeployment>) -> ChainSources {
     let deployment = Arc::clone(deployment);
     let source: MakeSource = Box::new(move |node| deployment.source(node).ok());
     NodeSources::new(cluster.inventory().clone(), source)

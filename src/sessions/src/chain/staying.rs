@@ -1,10 +1,6 @@
 //! The claims that the nodes of a cluster stay synced to the public chain.
 
-use parking_lot::MutexGuard;
-use tokio::sync::{
-    mpsc::{UnboundedSender, unbounded_channel},
-    oneshot,
-};
+use tokio::sync::{mpsc::unbounded_channel, oneshot};
 use trellis_chain::sync::{Excuse, SyncInvariant};
 use trellis_clock::{Instant, check_polling};
 use trellis_runtime::{Excuses, Symptom};
@@ -35,7 +31,7 @@ impl ChainSession {
     /// Checks `claim` in the background, for the current step. The journal gets its result.
     pub fn keep_synced(&self, mut claim: SyncInvariant) {
         let (sender, mut checkpoints) = unbounded_channel::<Checkpoint>();
-        self.claims().push(sender);
+        self.comparison().claims.lock().push(sender);
         let journal = self.cluster().journal().clone();
         let step = journal.step();
         let begun = Instant::now();
@@ -69,7 +65,7 @@ impl ChainSession {
     ///
     /// A node that has stopped following takes seconds to show that.
     pub async fn confirm_sync(&self, is_last: bool) {
-        let claims = self.claims().clone();
+        let claims = self.comparison().claims.lock().clone();
         for claim in claims {
             let (done, is_done) = oneshot::channel();
             drop(claim.send(Checkpoint {
@@ -78,9 +74,5 @@ impl ChainSession {
             }));
             drop(is_done.await);
         }
-    }
-
-    fn claims(&self) -> MutexGuard<'_, Vec<UnboundedSender<Checkpoint>>> {
-        self.comparison().claims.0.lock()
     }
 }

@@ -1,6 +1,6 @@
 //! Transactions: submits them, and records the submitted ones.
 
-use std::{fmt::Write as _, time::Duration};
+use std::time::Duration;
 
 use trellis_chain::{Inclusion, Owner, Submitted, TxId};
 use trellis_domain::NodeHandle;
@@ -171,11 +171,7 @@ impl ChainSession {
 
     /// One line for each wallet.
     pub fn describe_wallets(&self, wallets: &[WalletView]) -> String {
-        let mut text = String::from("wallets:");
-        for wallet in wallets {
-            let line = self.describe_wallet(wallet);
-            write!(text, "\n  {line}").expect("a String takes any text");
-        }
-        text
+        let line = |wallet| format!("\n  {}", self.describe_wallet(wallet));
+        format!("wallets:{}", wallets.iter().map(line).collect::<String>())
     }
 }

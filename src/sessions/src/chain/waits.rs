@@ -253,16 +253,11 @@ impl ChainSession {
 
     /// How long a submitted transaction may take to get into a block, also on a chain that has yet to begin.
     pub fn included_within(&self) -> Duration {
-        let has_blocks = self
-            .chain()
-            .latest()
-            .and_then(|it| it.snapshot.best_head())
-            .is_some_and(|it| it.height > 0);
+        let best = self.chain().latest().and_then(|it| it.snapshot.best_head());
+        let has_blocks = best.is_some_and(|it| it.height > 0);
         let delays = [self.options().begins_in, self.options().prolonged_bootstrap];
         let delays = delays.into_iter().flatten().filter(|_| !has_blocks);
-        delays.fold(
-            self.blocks_within(1, Duration::from_mins(1)),
-            Duration::saturating_add,
-        )
+        let one_block = self.blocks_within(1, Duration::from_mins(1));
+        delays.fold(one_block, Duration::saturating_add)
     }
 }

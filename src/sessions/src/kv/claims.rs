@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use trellis_clock::{Instant, timeout};
 use trellis_consistency::{Anomaly, Claim, ClientKind, Found, Isolation, Judgement, Operation};
-use trellis_domain::{Evidence, NodeName, VerdictKind};
+use trellis_domain::{Evidence, NodeName};
 use trellis_runtime::{Excuses, Symptom};
 
 use super::{
@@ -148,12 +148,7 @@ impl KvSession {
             Judgement::Refuted(_) => self.require_connected_writer().and(confirmed),
             // A store that refuses its data also fails the last operations of the clients.
             Judgement::Gap(error) => Err(match confirmed {
-                Err(unread)
-                    if unread.kind() == Some(VerdictKind::Violation)
-                        && error.kind() == Some(VerdictKind::Inconclusive) =>
-                {
-                    unread
-                }
+                Err(unread) if unread.is_violation() && error.is_inconclusive() => unread,
                 _ => error,
             }),
             Judgement::Pass(()) => confirmed,
@@ -242,13 +237,10 @@ impl KvSession {
     /// Makes the final reads that `claim` needs, if it needs any.
     async fn read_for(&self, claim: Claim, within: Duration) -> StepResult<Option<Evidence>> {
         let model = self.model();
-        match model.purpose_for(claim) {
-            Some(purpose) => self
-                .read_back(&*model, claim, purpose, within)
-                .await
-                .map(Some),
-            None => Ok(None),
-        }
+        let Some(purpose) = model.purpose_for(claim) else {
+            return Ok(None);
+        };
+        Ok(Some(self.read_back(&*model, claim, purpose, within).await?))
     }
 
     async fn read_back(
@@ -262,11 +254,8 @@ impl KvSession {
             self.stop_clients().await;
         }
         let reads = FinalReads::new(&self.store, purpose, within);
-        let ended = self
-            .store
-            .waiter
-            .interruptible(model.read_back(reads))
-            .await;
+        let read = model.read_back(reads);
+        let ended = self.store.waiter.interruptible(read).await;
         // Interrupted reads have not waited for late writes, so they show no loss.
         let result = ended.inspect_err(|_| self.store.history().clear_final_reads())?;
         // Data that cannot be read refutes no other claim.

@@ -103,16 +103,16 @@ impl FileKv {
                 .collect(),
         }
     }
+}
 
-    fn error(error: KeyError) -> KvError {
-        let text = error.to_string();
-        match error {
-            KeyError::Refused(_) => KvError::NotLeader { leader: None, text },
-            KeyError::NoQuorum(_) => KvError::NoQuorum(text),
-            KeyError::NoAnswer(_) => KvError::Unreachable(text),
-            KeyError::Driver(_) => KvError::Client(text),
-            KeyError::Other(_) => KvError::Other(text),
-        }
+fn kv_error(error: KeyError) -> KvError {
+    let text = error.to_string();
+    match error {
+        KeyError::Refused(_) => KvError::NotLeader { leader: None, text },
+        KeyError::NoQuorum(_) => KvError::NoQuorum(text),
+        KeyError::NoAnswer(_) => KvError::Unreachable(text),
+        KeyError::Driver(_) => KvError::Client(text),
+        KeyError::Other(_) => KvError::Other(text),
     }
 }
 
@@ -171,12 +171,12 @@ impl ReplicatedKv for FileKv {
 
     async fn connect(&self, node: &NodeHandle, kind: ClientKind) -> Result<(), KvError> {
         let keys = self.keys(node);
-        keys.connect_console(kind).await.map_err(Self::error)?;
-        keys.connect(None).await.map_err(Self::error)
+        keys.connect_console(kind).await.map_err(kv_error)?;
+        keys.connect(None).await.map_err(kv_error)
     }
 
     async fn check_aborts(&self, node: &NodeHandle) -> Result<(), KvError> {
-        self.keys(node).check_console().await.map_err(Self::error)
+        self.keys(node).check_console().await.map_err(kv_error)
     }
 
     fn request_group(&self, node: &NodeHandle) -> usize {
@@ -227,12 +227,12 @@ impl ReplicatedKv for FileKv {
         read: Read,
     ) -> Result<Option<String>, KvError> {
         let value = self.keys(node).read(key, read == Read::Local).await;
-        value.map_err(Self::error)
+        value.map_err(kv_error)
     }
 
     async fn perform(&self, node: &NodeHandle, key: &str, action: &Action) -> Performed {
         let keys = self.keys(node);
-        let result = keys.perform(key, action).await.map_err(Self::error);
+        let result = keys.perform(key, action).await.map_err(kv_error);
         Performed {
             result,
             answerers: keys.into_answerers(),

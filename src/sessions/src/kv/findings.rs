@@ -32,20 +32,13 @@ impl KvSession {
         value: Option<&str>,
         headline: &str,
     ) -> StepError {
-        let is_write =
-            |it: &Operation| it.key == key && it.outcome == Outcome::Ok && !it.action.is_read();
+        let is_write = |it: &Operation| it.key == key && it.is_ok() && !it.action.is_read();
         let Some(write) = self.store.history().operations().filter(is_write).last() else {
             return StepError::violation(headline);
         };
         let now_us = self.store.recorder.now_us();
-        let read = Operation::new(
-            node.name().as_str(),
-            key,
-            Action::Read {
-                value: value.map(Into::into),
-            },
-            now_us,
-        );
+        let value = value.map(Into::into);
+        let read = Operation::new(node.name().as_str(), key, Action::Read { value }, now_us);
         let operations = [write, read.ended(Outcome::Ok, now_us)];
         let details = format!("\n  {}\n  {}", operations[0], operations[1]);
         self.error(self.finding(headline, &operations), &operations, &details)
@@ -69,10 +62,9 @@ impl KvSession {
                 it.lost, it.acknowledged, it.node
             )
         });
-        let losses = if let Found::Losses(own) = first {
-            Some(own)
-        } else {
-            losses
+        let losses = match first {
+            Found::Losses(own) => Some(own),
+            _ => losses,
         };
         if let Some(losses) = losses {
             finding.lost = losses.lost;

@@ -76,11 +76,7 @@ impl Performed {
 
     /// The value that a read has found.
     pub(super) fn into_value(self) -> Result<Option<String>, KvError> {
-        Ok(self
-            .result?
-            .as_ref()
-            .and_then(Action::value)
-            .map(str::to_owned))
+        Ok(self.result?.and_then(|it| it.value().map(str::to_owned)))
     }
 }
 

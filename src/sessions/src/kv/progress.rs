@@ -33,10 +33,8 @@ impl KvSession {
                 let key = model.key_to_write(store, acknowledged);
                 let action = model.write(&key, &store.next_value());
                 let write = async {
-                    store
-                        .record(&store.leader_or(failed)?, &key, action)
-                        .await
-                        .ok()
+                    let node = store.leader_or(failed)?;
+                    store.record(&node, &key, action).await.ok()
                 };
                 if let Ok(Some(_)) = timeout(self.clients.give_up_after(), write).await {
                     model.written(acknowledged);

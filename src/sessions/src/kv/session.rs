@@ -148,9 +148,9 @@ impl KvSession {
             .lock()
             .last_error
             .take_if(|it| it.kind() == Some(VerdictKind::Mistake));
+        let last_error = || self.state.lock().last_error.clone();
         let seen = || {
-            let error = self.state.lock().last_error.clone();
-            let error = error.map(|text| format!("; the last failed write: {text}"));
+            let error = last_error().map(|text| format!("; the last failed write: {text}"));
             self.store.describe(&self.latest()) + &error.unwrap_or_default()
         };
         let began = Instant::now();
@@ -166,12 +166,7 @@ impl KvSession {
         }
         done?.map_err(|_| {
             // The writes of a broken driver say nothing about the nodes.
-            let cause = self
-                .state
-                .lock()
-                .last_error
-                .as_ref()
-                .and_then(StepError::kind);
+            let cause = last_error().and_then(|it| it.kind());
             let within = readable::rounded(within);
             let mut text = format!("waited {within:?} for {goal}; last seen: {}", seen());
             // With leaders, the view names the trouble.
@@ -180,7 +175,7 @@ impl KvSession {
                 && self.state.lock().failed_writes > failed
             {
                 text.insert_str(0, "writes keep failing: ");
-                if let Some(error) = self.state.lock().last_error.clone() {
+                if let Some(error) = last_error() {
                     self.store.note_lasting_error(&error);
                 }
             }
@@ -351,18 +346,14 @@ impl KvSession {
             .result
             .map(|_| answerer.unwrap_or_else(|| node.name().clone()));
         // The node's answer is newer than the last view.
-        let Err(KvError::NotLeader {
-            leader: Some(leader),
-            ..
-        }) = &result
-        else {
-            return result;
-        };
-        let Ok(leader) = self.store.cluster.node(leader) else {
-            return result;
-        };
-        self.store.record(&leader, key, action).await?;
-        Ok(leader.name().clone())
+        if let Err(KvError::NotLeader { leader, .. }) = &result
+            && let Some(leader) = leader
+            && let Ok(leader) = self.store.cluster.node(leader)
+        {
+            self.store.record(&leader, key, action).await?;
+            return Ok(leader.name().clone());
+        }
+        result
     }
 }
 

@@ -160,17 +160,9 @@ impl Store {
         });
         let seen = || self.describe(&self.latest());
         let waited = self.waiter.watched(needs.clone(), goal, within, seen, wait);
-        let view = match waited.await? {
-            Ok(seen) => seen.snapshot.clone(),
-            Err(error) => {
-                let is_complete = |view: &_| needs.have_answered(&self.cluster, asked(view));
-                return Err(StepError::of_wait(
-                    &error,
-                    |view| self.describe(view),
-                    is_complete,
-                ));
-            }
-        };
+        let is_complete = |view: &_| needs.have_answered(&self.cluster, asked(view));
+        let failed = |error| StepError::of_wait(&error, |view| self.describe(view), is_complete);
+        let view = waited.await?.map_err(failed)?.snapshot.clone();
         let evidence = tally.evidence(asked(&view));
         Ok((view, evidence))
     }

@@ -28,14 +28,13 @@ impl Trial {
     /// That of this process, if a search has started it.
     pub fn current() -> Option<Self> {
         let name = env::var(Self::VARIABLE).ok()?;
-        let mut all = [
+        let all = [
             Self::Planning,
             Self::Searching,
             Self::Shrinking,
             Self::Patient,
-        ]
-        .into_iter();
-        all.find(|it| it.name() == name)
+        ];
+        all.into_iter().find(|it| it.name() == name)
     }
 
     /// The value of that variable.

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use trellis_apps::{has_asked_to_wait, unknown_since};
 use trellis_clock::{Instant, sleep};
-use trellis_consistency::{Action, Operation, Outcome};
-use trellis_domain::{NodeHandle, VerdictKind};
+use trellis_consistency::{Action, Operation};
+use trellis_domain::NodeHandle;
 
 use super::{
     KvError, Performed, Read,
@@ -107,7 +107,7 @@ pub(super) async fn explained<T>(
     result: StepResult<T>,
 ) -> StepResult<T> {
     let error = match result {
-        Err(error) if error.kind() == Some(VerdictKind::Inconclusive) => error,
+        Err(error) if error.is_inconclusive() => error,
         result => return result,
     };
     let store = reads.store;
@@ -256,7 +256,7 @@ impl Unread<'_> {
         let serves_some = store.attempts.lock().served.contains_key(name);
         let counts = |it: Operation| {
             let has_key = it.action.is_read() && it.key.as_str() == self.query.key;
-            it.outcome == Outcome::Ok && it.answerer() == name.as_str() && (has_key || !serves_some)
+            it.is_ok() && it.answerer() == name.as_str() && (has_key || !serves_some)
         };
         store.history().operations().any(counts)
     }
@@ -274,9 +274,8 @@ impl Unread<'_> {
     /// Whether a read of its kind has worked in this scenario. Only keys can be written without the preflight of clients.
     fn has_worked(&self) -> bool {
         let store = self.reads.store;
-        let has_value = |it: Operation| {
-            it.outcome == Outcome::Ok && matches!(it.action, Action::Read { value: Some(_) })
-        };
+        let has_value =
+            |it: Operation| it.is_ok() && matches!(it.action, Action::Read { value: Some(_) });
         let has_working_read = !store.working_reads.lock().is_empty();
         !self.is_of_key() || has_working_read || store.history().operations().any(has_value)
     }

@@ -41,7 +41,7 @@ impl Absent<'_> {
         let has_other_cause = failures
             .iter()
             .any(|(kind, _)| *kind == VerdictKind::Violation);
-        if has_other_cause || error.kind() != Some(VerdictKind::Violation) {
+        if has_other_cause || !error.is_violation() {
             return error;
         }
         self.explain(chain, error)
@@ -104,13 +104,10 @@ pub(in crate::chain) async fn confirm_signing(
             .await?;
         checked
     };
-    proof.await.map_err(|error: StepError| {
-        let error = error.within("the chain driver has not shown that it can sign a valid payment");
-        match error.kind() {
-            Some(VerdictKind::Violation) => error.with_kind(VerdictKind::Inconclusive),
-            _ => error,
-        }
-    })
+    let context = "the chain driver has not shown that it can sign a valid payment";
+    proof
+        .await
+        .map_err(|error: StepError| error.within(context).without_blame())
 }
 
 /// Mines a block on the node that took the last payment, if that node can, and is not borrowed.

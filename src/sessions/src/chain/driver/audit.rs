@@ -9,7 +9,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use trellis_chain::{BlockId, ChainView, OutputId, Owner, Transaction, TxId};
+use trellis_chain::{BlockId, ChainView, Output, OutputId, Owner, Transaction, TxId};
 use trellis_runtime::Journal;
 
 use crate::{StepError, StepResult, chain::BuiltTransaction, error::fail_in_background};
@@ -54,10 +54,8 @@ impl SigningAudit {
     pub fn add(&self, built: &BuiltTransaction) -> StepResult {
         let known = &mut *self.known.lock();
         let asked = &built.effect;
-        if known
-            .asked
-            .get(&asked.id)
-            .is_some_and(|earlier| difference(earlier, asked).is_some())
+        if let Some(earlier) = known.asked.get(&asked.id)
+            && difference(earlier, asked).is_some()
         {
             return Err(self.fail(StepError::mistake(format!(
                 "the chain driver gave two different transactions the id {}",
@@ -163,38 +161,26 @@ impl Known {
 
 /// What `shown` lacks. A format may reorder inputs and outputs, and add outputs for data or for the fee.
 fn difference(asked: &Transaction, shown: &Transaction) -> Option<String> {
-    let [wanted, spent] = [asked, shown].map(|it| {
-        it.inputs
-            .iter()
-            .map(OutputId::as_str)
-            .collect::<BTreeSet<_>>()
-    });
+    let inputs = [asked, shown].map(|it| it.inputs.iter().map(OutputId::as_str));
+    let [wanted, spent] = inputs.map(BTreeSet::from_iter);
     if wanted != spent {
-        let [wanted, spent] = [wanted, spent].map(|ids| listed(ids.into_iter().map(str::to_owned)));
+        let [wanted, spent] = [wanted, spent].map(|ids| listed(ids.into_iter()));
         return Some(format!("it spends {spent} instead of {wanted}"));
     }
     let mut unmatched: Vec<_> = shown.outputs.iter().collect();
     for output in &asked.outputs {
-        let Some(index) = unmatched
-            .iter()
-            .position(|it| it.owner == output.owner && it.value == output.value)
-        else {
-            let paid = listed(
-                unmatched
-                    .iter()
-                    .map(|it| format!("{} to {}", it.value, it.owner)),
-            );
-            return Some(format!(
-                "it pays {paid} instead of {} to {}",
-                output.value, output.owner
-            ));
+        let is_same = |it: &&Output| it.owner == output.owner && it.value == output.value;
+        let Some(index) = unmatched.iter().position(is_same) else {
+            let payment = |it: &&Output| format!("{} to {}", it.value, it.owner);
+            let paid = listed(unmatched.iter().map(payment));
+            return Some(format!("it pays {paid} instead of {}", payment(&output)));
         };
         unmatched.swap_remove(index);
     }
     None
 }
 
-fn listed(items: impl ExactSizeIterator<Item = String>) -> String {
+fn listed(items: impl ExactSizeIterator<Item: ToString>) -> String {
     const SHOWN_MAX: usize = 3;
     match items.len() {
         0 => "nothing".to_owned(),

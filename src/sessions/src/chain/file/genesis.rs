@@ -13,9 +13,10 @@ use trellis_apps::ChainProgram;
 use crate::{
     StepError, StepResult,
     chain::{
-        AccountRef, ChainOptions,
-        driver::{Encoded, FUNDS_OF_NODE, account_name},
+        ChainOptions,
+        driver::{Encoded, account_name},
     },
+    genesis_funds,
 };
 
 /// The answer for more outputs might not fit into a line.
@@ -109,21 +110,8 @@ impl Genesis {
 
 /// The account and the value of each output that a scenario asks for.
 fn funds(options: &ChainOptions) -> StepResult<Vec<(String, u64)>> {
-    let users = options.resources.iter();
-    let users = users.map(|it| {
-        (
-            AccountRef::Index(it.account_index),
-            it.token_count,
-            it.token_amount,
-        )
-    });
-    let sponsor = options
-        .sponsor
-        .map(|it| (AccountRef::Sponsor, it.tokens, it.value));
-    let nodes = options.nodes.iter();
-    let nodes = nodes.map(|node| (AccountRef::Node(node.clone()), 1, FUNDS_OF_NODE));
     let mut funds = Vec::new();
-    for (account, count, value) in users.chain(sponsor).chain(nodes) {
+    for (account, count, value) in genesis_funds(options) {
         if count > OUTPUTS_MAX - funds.len() as u64 {
             return Err(StepError::mistake(format!(
                 "a genesis block has at most {OUTPUTS_MAX} outputs; use fewer and larger ones"

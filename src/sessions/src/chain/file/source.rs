@@ -123,10 +123,7 @@ impl FileSource {
         let headers = &self.headers;
         let answer = headers.client.finalized().await;
         match answer.map_err(|error| headers.error("finalized", error)) {
-            Err(SourceError {
-                kind: SourceErrorKind::Node { code, .. },
-                ..
-            }) if NOTHING_FINAL.contains(&code) => Ok(None),
+            Err(error) if error.code().is_some_and(|it| NOTHING_FINAL.contains(&it)) => Ok(None),
             answer => answer?
                 .map(|id| headers.parse("finalized", &id))
                 .transpose(),
@@ -222,13 +219,11 @@ impl FileSource {
             next = block.parent;
             blocks.push(block);
         }
-        blocks.reverse();
         // The chain has changed if the run is incomplete.
-        blocks.truncate(if blocks.len() as u64 > last - first {
-            usize::MAX
-        } else {
-            0
-        });
+        if blocks.len() as u64 <= last - first {
+            blocks.clear();
+        }
+        blocks.reverse();
         Ok(blocks)
     }
 
@@ -327,12 +322,8 @@ impl ChainSource for FileSource {
             let ids = ids.iter().map(|it| headers.listed("transactions", it));
             return ids.collect::<Asked<_>>().map(Some);
         }
-        let unlisted = || {
-            headers.invalid(
-                "block",
-                format!("it lists no transactions; {LIST_TRANSACTIONS}"),
-            )
-        };
+        let problem = || format!("it lists no transactions; {LIST_TRANSACTIONS}");
+        let unlisted = || headers.invalid("block", problem());
         let header = headers.fetch(block).await?;
         header
             .map(|it| it.block.transaction_ids().ok_or_else(unlisted))
@@ -461,20 +452,18 @@ impl ChainSource for FileSource {
     }
 
     async fn has_block(&self, tip: &BlockPosition, block: &BlockPosition) -> Asked<Option<bool>> {
-        match block.slot {
-            Some(slot) => self.has_in_slot(tip, block.id, slot).await,
-            None => Ok(self
-                .id_at(tip, block.height)
-                .await?
-                .map(|id| id == block.id)),
+        if let Some(slot) = block.slot {
+            return self.has_in_slot(tip, block.id, slot).await;
         }
+        let id = self.id_at(tip, block.height).await?;
+        Ok(id.map(|id| id == block.id))
     }
 }
 
 /// `None` if the node answers with an error, as some do for a block that they do not have.
 fn unless_refused<T>(answer: Asked<Option<T>>) -> Asked<Option<T>> {
     match answer {
-        Err(error) if matches!(error.kind, SourceErrorKind::Node { .. }) => optional(Err(error)),
+        Err(error) if error.code().is_some() => optional(Err(error)),
         answer => answer,
     }
 }

@@ -72,15 +72,13 @@ impl ClientModel for Lists {
         let when = "after two appends of its own transaction";
         last_read(&appends, &["2", "1"], when).await?;
         let reads = [ListAction::read(key), ListAction::read(&other)];
-        let mut read = last_read(&reads, &["3"], "after a commit").await;
-        for _ in 1..READS_MAX {
-            if read.is_ok() {
-                break;
+        for attempt in 1.. {
+            match last_read(&reads, &["3"], "after a commit").await {
+                Ok(()) => break,
+                Err(error) if attempt == READS_MAX => return Err(error),
+                Err(_) => store.await_leader().await,
             }
-            store.await_leader().await;
-            read = last_read(&reads, &["3"], "after a commit").await;
         }
-        read?;
         store.port.check_aborts(node).await
     }
 

@@ -3,7 +3,7 @@
 use std::{fmt::Display, time::Duration};
 
 use trellis_clock::Instant;
-use trellis_consistency::{Operation, Outcome};
+use trellis_consistency::Operation;
 use trellis_report::Fact;
 use trellis_runtime::FaultKind;
 
@@ -66,7 +66,7 @@ impl Store {
                     && !(is_victim && fault.kind == FaultKind::Downtime)
             })
         };
-        let is_write = |it: &Operation| it.outcome == Outcome::Ok && !it.action.is_read();
+        let is_write = |it: &Operation| it.is_ok() && !it.action.is_read();
         let writes = self
             .history()
             .operations()
@@ -96,9 +96,8 @@ impl LikelyLoss {
             return false;
         };
         let history = store.history();
-        let is_later_write = |it: Operation| {
-            it.outcome == Outcome::Ok && !it.action.is_read() && it.begin_us >= healed_us
-        };
+        let is_later_write =
+            |it: Operation| it.is_ok() && !it.action.is_read() && it.begin_us >= healed_us;
         let lost = history.lost_writes();
         let same = self.0.filter(|(count, _)| *count == lost.len());
         let (_, since) = self.0.insert(same.unwrap_or((lost.len(), Instant::now())));

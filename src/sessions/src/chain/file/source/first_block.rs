@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use tokio::sync::Mutex;
-use trellis_chain::{BlockId, SourceErrorKind};
+use trellis_chain::BlockId;
 use trellis_clock::Instant;
 
 use super::{Asked, FileSource, WALK_WITHIN, unless_refused};
@@ -78,8 +78,7 @@ impl Walk {
                 Ok(header) => self.next = header?.block.parent,
                 Err(error) => {
                     // The other verdicts need the quota of a limited peer more.
-                    let is_limited = matches!(error.kind, SourceErrorKind::RateLimited { .. });
-                    self.next = (!is_limited).then_some(id);
+                    self.next = (!error.is_rate_limited()).then_some(id);
                     return None;
                 }
             }

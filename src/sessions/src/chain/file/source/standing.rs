@@ -43,9 +43,8 @@ impl Compared {
 
 impl FileSource {
     pub(super) async fn network(&self) -> Asked<NetworkIdentity> {
-        let Self {
-            compared, headers, ..
-        } = self;
+        let compared = &self.compared;
+        let headers = &self.headers;
         let chain_id = headers
             .client
             .chain_id()
@@ -59,9 +58,7 @@ impl FileSource {
         let chain_id = chain_id?.flatten().map(in_decimal);
         let genesis = match compared.genesis.of(self).await {
             // The next call continues the search.
-            Err(error) if matches!(error.kind, SourceErrorKind::RateLimited { .. }) => {
-                return Err(error);
-            }
+            Err(error) if error.is_rate_limited() => return Err(error),
             found => found.unwrap_or_default(),
         };
         Ok(NetworkIdentity {
@@ -77,9 +74,8 @@ impl FileSource {
         tip: &BlockPosition,
         recent: Duration,
     ) -> Asked<Freshness> {
-        let Self {
-            compared, headers, ..
-        } = self;
+        let compared = &self.compared;
+        let headers = &self.headers;
         let timed = self.last_with_time(tip).await?;
         let now = UNIX_EPOCH.elapsed().unwrap_or_default();
         let mut freshness = Freshness::default();
@@ -105,8 +101,7 @@ impl FileSource {
                 let since = freshness.interval.map(|it| it.saturating_mul(above));
                 freshness.age = freshness
                     .age
-                    .zip(since)
-                    .map(|(age, since)| age.saturating_sub(since));
+                    .and_then(|age| Some(age.saturating_sub(since?)));
             }
         }
         Ok(freshness)

@@ -22,7 +22,7 @@ impl FileSource {
         let result = result.map_err(|error| {
             let mut error = self.headers.error("submit", error);
             // Otherwise a misspelt request would count as the refusal of an invalid transaction.
-            if matches!(error.kind, SourceErrorKind::Node { code, .. } if NO_SUCH_CALL.contains(&code)) {
+            if error.code().is_some_and(|it| NO_SUCH_CALL.contains(&it)) {
                 error.kind = SourceErrorKind::Unsupported;
             }
             error
