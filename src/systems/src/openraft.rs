@@ -47,7 +47,7 @@ impl ReplicatedKv for OpenRaftPort {
 
     async fn put(&self, node: &NodeHandle, key: &str, value: &str) -> Result<(), KvError> {
         let put = self.client(node)?.put(key, value).await;
-        put.map_err(|error| kv_error(error.into()))
+        put.map_err(kv_error)
     }
 
     async fn get(
@@ -61,13 +61,13 @@ impl ReplicatedKv for OpenRaftPort {
             Read::Linearizable => client.get(key).await,
             Read::Local => client.get_local(key).await,
         };
-        value.map_err(|error| kv_error(error.into()))
+        value.map_err(kv_error)
     }
 
     async fn add_learner(&self, leader: &NodeHandle, node: &NodeHandle) -> Result<(), KvError> {
         let member = self.app.member(node).await.map_err(kv_error)?;
         let added = self.client(leader)?.add_learner(&member).await;
-        added.map_err(|error| kv_error(error.into()))
+        added.map_err(kv_error)
     }
 
     async fn set_voters(&self, leader: &NodeHandle, voters: &[NodeHandle]) -> Result<(), KvError> {
@@ -76,11 +76,12 @@ impl ReplicatedKv for OpenRaftPort {
             ids.push(self.app.member(voter).await.map_err(kv_error)?.id);
         }
         let set = self.client(leader)?.set_voters(ids).await;
-        set.map_err(|error| kv_error(error.into()))
+        set.map_err(kv_error)
     }
 }
 
-fn kv_error(error: openraft_kv::KvError) -> KvError {
+fn kv_error(error: impl Into<openraft_kv::KvError>) -> KvError {
+    let error = error.into();
     let text = readable::in_one_line(&error);
     let openraft_kv::KvError::Call(error) = error else {
         return KvError::Other(text);

@@ -65,17 +65,11 @@ impl ChainApp for BitcoinPort {
         let endpoint = node.endpoints.first();
         let endpoint =
             endpoint.ok_or_else(|| StepError::mistake(format!("{} has no endpoint", node.name)))?;
-        let auth = match &node.credential {
-            None => HttpAuth::None,
-            Some(Credential::Basic { user, password }) => HttpAuth::Basic {
-                user: user.clone(),
-                password: password.expose().to_owned(),
-            },
-            Some(Credential::Bearer(_)) => {
-                let text = format!("{} needs a user and a password, not a token", node.name);
-                return Err(StepError::mistake(text));
-            }
-        };
+        if let Some(Credential::Bearer(_)) = node.credential {
+            let text = format!("{} needs a user and a password, not a token", node.name);
+            return Err(StepError::mistake(text));
+        }
+        let auth = HttpAuth::of(node.credential.as_ref());
         let config = HttpConfig::new(node.name.as_str(), endpoint.url().clone(), auth);
         self.source_at(config)
     }
@@ -172,7 +166,7 @@ impl ChainDeployment for Bitcoin {
     }
 
     fn wallets(&self, _: &str) -> Option<Arc<dyn ChainWallets>> {
-        Some(Arc::new(BitcoinWallets::new(self.app.clone())))
+        Some(Arc::new(BitcoinWallets(self.app.clone())))
     }
 
     /// Closes the connections that the node opened. Inbound peers have to close theirs, because their addresses do not identify them.

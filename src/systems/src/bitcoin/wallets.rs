@@ -23,16 +23,9 @@ const SCRIPT: &str = "script:";
 const LOCK_TIME_DIGITS: usize = 8;
 
 /// The wallets of the nodes.
-pub(crate) struct BitcoinWallets {
-    app: BitcoinApp,
-}
+pub(crate) struct BitcoinWallets(pub(super) BitcoinApp);
 
 impl BitcoinWallets {
-    /// The wallets of the nodes of `app`.
-    pub(crate) fn new(app: BitcoinApp) -> Self {
-        Self { app }
-    }
-
     /// The wallet of `account` at `node`; it is loaded or created if necessary.
     async fn wallet(&self, account: &AccountRef, node: &NodeHandle) -> StepResult<BitcoinRpc> {
         let name = match account {
@@ -42,7 +35,7 @@ impl BitcoinWallets {
                 return Err(StepError::mistake("this chain has no sponsored fees"));
             }
         };
-        let source = self.app.source(node)?;
+        let source = self.0.source(node)?;
         Ok(source.rpc().open_wallet(&name).await?)
     }
 }
@@ -189,10 +182,8 @@ async fn script_of_coins(node: &BitcoinRpc, coins: &[(OutputId, u64)]) -> StepRe
     let (txid, index) = outpoint(coin)?;
     // Include outputs of pending transactions.
     let params = json!([txid.to_string(), index, true]);
-    match node
-        .call::<Option<UnspentOutput>>("gettxout", params)
-        .await?
-    {
+    let found: Option<UnspentOutput> = node.call("gettxout", params).await?;
+    match found {
         Some(output) => Ok(output.script.hex),
         None => Err(StepError::inconclusive(format!(
             "{coin} cannot be spent at {}: it does not exist or is spent",
@@ -222,13 +213,13 @@ fn unsigned(spent: &[OutputId], made: &[(String, u64)]) -> StepResult<String> {
         bytes.extend(u32::MAX.to_le_bytes());
     }
     bytes.extend(count(made.len())?);
-    let mut hex = digits(&bytes);
+    let mut digits = hex::encode(bytes);
     for (script, value) in made {
-        hex += &digits(&value.to_le_bytes());
-        hex += &digits(&count(script.len() / 2)?);
-        hex += script;
+        digits += &hex::encode(value.to_le_bytes());
+        digits += &hex::encode(count(script.len() / 2)?);
+        digits += script;
     }
-    Ok(hex + &"0".repeat(LOCK_TIME_DIGITS))
+    Ok(digits + &"0".repeat(LOCK_TIME_DIGITS))
 }
 
 /// A count in the variable length of the wire format.
@@ -239,14 +230,6 @@ fn count(count: usize) -> StepResult<Vec<u8>> {
     let mut bytes = vec![0xfd];
     bytes.extend(u16::try_from(count)?.to_le_bytes());
     Ok(bytes)
-}
-
-fn digits(bytes: &[u8]) -> String {
-    let digit = |bits: u8| char::from_digit(bits.into(), 16).unwrap_or('0');
-    let digits = bytes
-        .iter()
-        .flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]);
-    digits.collect()
 }
 
 /// `signrawtransactionwithwallet`.

@@ -12,9 +12,9 @@ use trellis_chain::{LedgerConfig, Output, OutputId, Owner, Transaction};
 use trellis_domain::{NodeHandle, NodeName};
 use trellis_macros::async_trait;
 use trellis_sessions::{
-    Accounts, ChainDriver, DriverWallets, FUNDS_OF_NODE, Input, ProgramDriver, StepResult,
-    Unsigned,
+    Accounts, ChainDriver, DriverWallets, Input, ProgramDriver, StepResult, Unsigned,
     chain::{AccountRef, BuiltTransaction, ChainOptions, Defect, FeeByInputs},
+    genesis_funds,
 };
 
 /// The account of the sponsor. Features use small account numbers.
@@ -24,18 +24,20 @@ const FUNDING: u64 = 1 << 49;
 
 /// The accounts in the genesis block.
 pub(crate) fn accounts(options: &ChainOptions) -> Vec<Account> {
-    let account = |account_index, tokens: u64, token_amount| Account {
-        account_index,
+    let accounts = genesis_funds(options).map(|(account, tokens, token_amount)| Account {
+        account_index: index_of(&account),
         token_count: usize::try_from(tokens).unwrap_or(usize::MAX),
         token_amount,
-    };
-    let resources = options.resources.iter();
-    let resources = resources.map(|r| account(r.account_index, r.token_count, r.token_amount));
-    let sponsor = options.sponsor.iter();
-    let sponsor = sponsor.map(|sponsor| account(SPONSOR, sponsor.tokens, sponsor.value));
-    let nodes = options.nodes.iter();
-    let nodes = nodes.map(|node| account(funding_account(node), 1, FUNDS_OF_NODE));
-    resources.chain(sponsor).chain(nodes).collect()
+    });
+    accounts.collect()
+}
+
+fn index_of(account: &AccountRef) -> u64 {
+    match account {
+        AccountRef::Index(index) => *index,
+        AccountRef::Node(node) => funding_account(node),
+        AccountRef::Sponsor => SPONSOR,
+    }
 }
 
 /// The account of a node's funding wallet, derived from the name of the node.
@@ -102,12 +104,7 @@ impl DevchainWallets {
     }
 
     fn wallet(&self, account: &AccountRef) -> Wallet {
-        let index = match account {
-            AccountRef::Index(index) => *index,
-            AccountRef::Node(node) => funding_account(node),
-            AccountRef::Sponsor => SPONSOR,
-        };
-        Wallet::new(&self.0, index)
+        Wallet::new(&self.0, index_of(account))
     }
 
     /// The wallet that signs for `inputs`; without an account, one that owns nothing.
@@ -160,11 +157,8 @@ impl ChainDriver for DevchainWallets {
             .collect();
         parts.resize(parts.len().max(1), &[]);
         // The first transfer has all outputs: a transaction is balanced as a whole.
-        let mut outputs: Vec<Note> = unsigned
-            .outputs
-            .iter()
-            .map(note)
-            .collect::<StepResult<_>>()?;
+        let notes = unsigned.outputs.iter().map(note);
+        let mut outputs: Vec<Note> = notes.collect::<StepResult<_>>()?;
         for part in parts {
             let inputs = part.iter().map(|it| it.id.as_str().parse());
             let transfer = Payload::Transfer {

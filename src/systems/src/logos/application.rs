@@ -33,7 +33,7 @@ use trellis_domain::{
 };
 use trellis_macros::async_trait;
 
-use self::peers::Ibd;
+pub(super) use self::peers::Ibd;
 use super::{
     costs::CostSchedule,
     generated::Generated,
@@ -97,11 +97,9 @@ impl LogosApp {
     }
 
     pub(crate) fn of(file: FileApp) -> Self {
+        let time_server = file.file().value(cluster::TIME_SERVER);
         let app = Self {
-            serves_time: file
-                .file()
-                .value(cluster::TIME_SERVER)
-                .is_some_and(|it| it == ""),
+            serves_time: time_server.is_some_and(|it| it == ""),
             layout: Arc::default(),
             releases: Arc::new(releases::of(file.file())),
             file,
@@ -157,26 +155,11 @@ impl LogosApp {
     /// Makes all nodes download the chain first, from these peers, or from all if the set is empty.
     #[must_use]
     pub fn with_ibd_peers(self, peers: BTreeSet<NodeName>) -> Self {
-        Self {
-            ibd: Ibd::From(peers),
-            ..self
-        }
+        self.with_ibd(Ibd::From(peers))
     }
 
-    /// The same, but only from nodes that start earlier.
-    pub(super) fn with_earlier_ibd_peers(self, peers: BTreeSet<NodeName>) -> Self {
-        Self {
-            ibd: Ibd::FromEarlier(peers),
-            ..self
-        }
-    }
-
-    /// Gives no node peers for an initial download.
-    pub(super) fn without_ibd_peers(self) -> Self {
-        Self {
-            ibd: Ibd::Off,
-            ..self
-        }
+    pub(super) fn with_ibd(self, ibd: Ibd) -> Self {
+        Self { ibd, ..self }
     }
 
     /// Uses this text as the deployment file, to join an existing chain.
@@ -308,14 +291,7 @@ impl Application for LogosApp {
 }
 
 fn config(name: &NodeName, endpoint: &Endpoint, credential: Option<&Credential>) -> HttpConfig {
-    let auth = match credential {
-        None => HttpAuth::None,
-        Some(Credential::Basic { user, password }) => HttpAuth::Basic {
-            user: user.clone(),
-            password: password.expose().to_owned(),
-        },
-        Some(Credential::Bearer(token)) => HttpAuth::Bearer(token.expose().to_owned()),
-    };
+    let auth = HttpAuth::of(credential);
     HttpConfig::new(name.as_str(), endpoint.url().clone(), auth)
 }
 

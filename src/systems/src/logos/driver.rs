@@ -30,8 +30,7 @@ impl GenesisBlocks {
     ) -> StepResult<String> {
         let outputs = genesis.outputs.iter();
         let outputs = outputs.map(|note| json!({"owner": note.pk, "value": note.value}));
-        let locked = genesis.outputs.len() - genesis.providers.len()..;
-        let providers = genesis.providers.iter().zip(locked);
+        let providers = genesis.providers_with_outputs();
         let providers = providers.map(|(provider, output)| provider.for_driver(output));
         let mut operation = json!({
             "op": "genesis",

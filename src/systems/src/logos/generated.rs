@@ -69,17 +69,11 @@ impl Generated {
         let providers: Vec<_> = providers
             .map(|it| Provider::new(it.clone(), NodeKey::derive(&seed, it).public))
             .collect();
-        let funds = makes_genesis
-            .then(|| {
-                let prices: Prices = setting(file, Prices::OF_GENESIS)?;
-                genesis::funds(
-                    options,
-                    &providers,
-                    prices.with_costs(costs),
-                    costs.min_stake,
-                )
-            })
-            .transpose()?;
+        let funds = makes_genesis.then(|| {
+            let prices = setting::<Prices>(file, Prices::OF_GENESIS)?.with_costs(costs);
+            genesis::funds(options, &providers, prices, costs.min_stake)
+        });
+        let funds = funds.transpose()?;
         let keys = if let Some(keys) = existing.and_then(|it| split(it).1) {
             ChainKeys::read(keys)?
         } else {

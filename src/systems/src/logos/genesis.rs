@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use trellis_apps::{AppFile, FileApp};
-use trellis_sessions::{
-    FUNDS_OF_NODE, StepError, StepResult,
-    chain::{AccountRef, ChainOptions},
-};
+use trellis_sessions::{StepError, StepResult, chain::ChainOptions, genesis_funds};
 
 use super::{
     blend::{self, Provider},
@@ -56,20 +53,7 @@ pub(super) fn funds(
     prices: Prices,
     min_stake: u64,
 ) -> StepResult<Funds> {
-    let users = options.resources.iter();
-    let users = users.map(|it| {
-        (
-            AccountRef::Index(it.account_index),
-            it.token_count,
-            it.token_amount,
-        )
-    });
-    let sponsor = options
-        .sponsor
-        .map(|it| (AccountRef::Sponsor, it.tokens, it.value));
-    let nodes = options.nodes.iter();
-    let nodes = nodes.map(|node| (AccountRef::Node(node.clone()), 1, FUNDS_OF_NODE));
-    let rows: Vec<_> = users.chain(sponsor).chain(nodes).collect();
+    let rows: Vec<_> = genesis_funds(options).collect();
     let stakers = options.nodes.len() as u64;
     let count = rows
         .iter()
@@ -98,10 +82,8 @@ pub(super) fn funds(
     let stakes = stakes.map(|node| {
         // With the locked notes, all nodes own the same.
         let is_provider = providers.iter().any(|it| it.node == *node);
-        (
-            Holder::stake(node),
-            if is_provider { stake } else { stake + locked },
-        )
+        let value = if is_provider { stake } else { stake + locked };
+        (Holder::stake(node), value)
     });
     let locked = providers.iter().map(|it| (Holder::stake(&it.node), locked));
     // The wallets of the nodes are the last, and stay in the block.
@@ -110,10 +92,8 @@ pub(super) fn funds(
     let later: Vec<Vec<_>> = later.chunks(OUTPUTS_MAX).map(<[_]>::to_vec).collect();
     let reserves = later.iter().enumerate().map(|(index, notes)| {
         let fee = prices.fee(1, notes.len(), None).saturating_mul(FEE_MARGIN);
-        (
-            Holder::reserve(index),
-            notes.iter().map(|it| it.1).fold(fee, u64::saturating_add),
-        )
+        let value = notes.iter().map(|it| it.1).fold(fee, u64::saturating_add);
+        (Holder::reserve(index), value)
     });
     Ok(Funds {
         in_genesis: stakes
@@ -137,12 +117,10 @@ fn free_stake(funds: u64, nodes: u64, locked: u64) -> Option<u64> {
 impl Genesis {
     /// `file` with the values of the genesis block of the chain `chain_id`.
     pub(super) fn apply(&self, file: FileApp, chain_id: &str) -> StepResult<FileApp> {
+        let inscription = hex::encode(self.inscription(chain_id)?);
         Ok(file
             .with_value(OUTPUTS, &self.outputs)
-            .with_value(
-                "genesis_inscription",
-                hex::encode(self.inscription(chain_id)?),
-            )
+            .with_value("genesis_inscription", inscription)
             .with_value("genesis_body_root", self.body_root(chain_id)?))
     }
 
@@ -171,6 +149,12 @@ impl Genesis {
         Ok(values.map(path).into())
     }
 
+    /// Each provider, with the index of the output that it locks.
+    pub(super) fn providers_with_outputs(&self) -> impl Iterator<Item = (&Provider, usize)> {
+        let first = self.outputs.len() - self.providers.len();
+        self.providers.iter().zip(first..)
+    }
+
     fn inscription(&self, chain_id: &str) -> StepResult<Vec<u8>> {
         let length = [u8::try_from(chain_id.len())?];
         let time = self.unix_seconds.to_le_bytes();
@@ -190,17 +174,10 @@ impl Genesis {
                 signer: [0; 32],
             },
         ];
-        let locked = self
-            .outputs
-            .iter()
-            .enumerate()
-            .skip(self.outputs.len() - self.providers.len());
-        for (provider, (index, note)) in self.providers.iter().zip(locked) {
-            ops.push(provider.declaration(
-                decode(&note.pk)?,
-                note_id(&ops[0], index, note)?,
-                note_field,
-            ));
+        for (provider, index) in self.providers_with_outputs() {
+            let note = &self.outputs[index];
+            let (owner, id) = (decode(&note.pk)?, note_id(&ops[0], index, note)?);
+            ops.push(provider.declaration(owner, id, note_field));
         }
         Ok(ops)
     }

@@ -141,17 +141,11 @@ impl KeySupply {
         keys.resize_with(needed, KeyPair::random);
         let mut keys = keys.iter().cloned();
         let stakes = holders.iter().filter(|it| it.is_stake);
-        let stakes = stakes.map(|it| it.name.clone()).collect();
-        let held = holders
-            .into_iter()
-            .map(|it| it.name)
-            .zip(&mut keys)
-            .collect();
-        let spare = keys.take(SPARE).collect();
+        let names = holders.iter().map(|it| it.name.clone());
         Ok(ChainKeys(Mutex::new(Assigned {
-            held,
-            stakes,
-            spare,
+            held: names.zip(&mut keys).collect(),
+            stakes: stakes.map(|it| it.name.clone()).collect(),
+            spare: keys.take(SPARE).collect(),
         })))
     }
 }
@@ -231,17 +225,14 @@ impl ChainKeys {
 
     /// The keys in the configuration of `node`: all but the stakes of others. Its own stake comes first, if it has one.
     pub(super) fn of_node(&self, node: &NodeName) -> Vec<KeyPair> {
-        let Assigned {
-            held,
-            stakes,
-            spare,
-        } = &*self.0.lock();
-        let shared = held.iter().filter(|(name, _)| !stakes.contains(*name));
-        let own = held.get(&Holder::stake(node).name).into_iter();
-        own.chain(shared.map(|(_, key)| key))
-            .chain(spare)
-            .cloned()
-            .collect()
+        let keys = self.0.lock();
+        let shared = keys
+            .held
+            .iter()
+            .filter(|(name, _)| !keys.stakes.contains(*name));
+        let own = keys.held.get(&Holder::stake(node).name).into_iter();
+        let held = own.chain(shared.map(|(_, key)| key));
+        held.chain(&keys.spare).cloned().collect()
     }
 }
 

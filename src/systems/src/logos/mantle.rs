@@ -126,13 +126,7 @@ impl Op {
                 // The code, the service, and the number of locators.
                 bytes.extend([0x20, 0, 1]);
                 bytes.extend(u16::try_from(locator.len())?.to_le_bytes());
-                bytes.extend(
-                    locator
-                        .iter()
-                        .chain(provider)
-                        .chain(zk_id)
-                        .chain(locked_note),
-                );
+                bytes.extend([&locator[..], provider, zk_id, locked_note].concat());
             }
         }
         Ok(())

@@ -21,31 +21,27 @@ pub(super) fn of(app: &AppFile, deployment: &str) -> StepResult<(Duration, u32)>
         .map_err(|reason| format!("it is not valid YAML: {reason}"));
     let time = file.clone().and_then(|file| longest(file, block_time));
     let depth = file.and_then(|file| longest(file, final_depth));
-    let unreadable = |why: String, example: &str| {
-        StepError::mistake(format!(
-            "cannot read the pace of the chain from {DEPLOYMENT}: {why}; waits for blocks depend on it, so set values.{example} in the application file"
-        ))
+    let unreadable = |example: &'static str| {
+        move |why: String| {
+            StepError::mistake(format!(
+                "cannot read the pace of the chain from {DEPLOYMENT}: {why}; waits for blocks depend on it, so set values.{example} in the application file"
+            ))
+        }
     };
     let block_time = match (app.value(BLOCK_TIME), time) {
         // An override may have changed the value after a template wrote it.
         (Some(_), Ok(read)) if app.uses_value(BLOCK_TIME) => read,
         (Some(_), _) => stated_block_time(app)?,
-        (None, read) => read.map_err(|why| {
-            unreadable(
-                why,
-                "block_time to the mean time between blocks, such as \"20s\",",
-            )
-        })?,
+        (None, read) => read.map_err(unreadable(
+            "block_time to the mean time between blocks, such as \"20s\",",
+        ))?,
     };
     let depth = match (app.value(FINAL_DEPTH), depth) {
         (Some(_), Ok(read)) if app.uses_value(FINAL_DEPTH) => read,
         (Some(_), _) => setting(app, FINAL_DEPTH)?,
-        (None, read) => read.map_err(|why| {
-            unreadable(
-                why,
-                "final_depth to the number of blocks on top of a final one",
-            )
-        })?,
+        (None, read) => read.map_err(unreadable(
+            "final_depth to the number of blocks on top of a final one",
+        ))?,
     };
     Ok((block_time, depth))
 }

@@ -25,7 +25,9 @@ use trellis_sessions::{
 };
 
 use super::{
-    LogosApp, blend, driver,
+    LogosApp,
+    application::Ibd,
+    blend, driver,
     generated::{self, Generated},
     genesis,
     keys::{KEYS, KeySupply},
@@ -107,11 +109,11 @@ impl LogosPort {
             }
             app = app.with_value(name, value);
         }
-        app = match options.ibd_peers.clone() {
-            _ if !options.uses_ibd => app.without_ibd_peers(),
-            peers if self.is_devchain => app.with_ibd_peers(peers),
-            peers => app.with_earlier_ibd_peers(peers),
-        };
+        app = app.with_ibd(match options.ibd_peers.clone() {
+            _ if !options.uses_ibd => Ibd::Off,
+            peers if self.is_devchain => Ibd::From(peers),
+            peers => Ibd::FromEarlier(peers),
+        });
         if let Some(existing) = &options.existing_deployment {
             app = app.continuing(generated::split(existing).0)?;
         }
@@ -390,10 +392,8 @@ impl ChainDeployment for Logos {
     }
 
     async fn complete_genesis(&self, chain: &ChainSession) -> StepResult {
-        let Some(wallets) = self
-            .real_wallets()
-            .filter(|it| !it.generated.paid_later.is_empty())
-        else {
+        let wallets = self.real_wallets();
+        let Some(wallets) = wallets.filter(|it| !it.generated.paid_later.is_empty()) else {
             return Ok(());
         };
         let driver = self.driver.as_deref().unwrap_or(&wallets);

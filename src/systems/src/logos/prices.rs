@@ -1,7 +1,7 @@
 //! The gas prices that a node reports, now and for the genesis block.
 
 use serde::Deserialize;
-use trellis_chain::{BlockId, ChainSource as _, SourceErrorKind};
+use trellis_chain::{BlockId, ChainSource as _};
 use trellis_domain::NodeHandle;
 use trellis_sessions::{StepError, StepResult};
 
@@ -46,13 +46,9 @@ pub(super) async fn confirm_at_genesis(app: &LogosApp, node: &NodeHandle) -> Ste
         ))
     };
     let genesis = source.identity().await?.genesis.ok_or_else(forgotten)?;
-    match source
-        .get(&format!("/mantle/gas-prices?tip={genesis}"))
-        .await
-    {
-        Err(error) if matches!(error.kind, SourceErrorKind::Node { code: 404, .. }) => {
-            Err(forgotten())
-        }
+    let path = format!("/mantle/gas-prices?tip={genesis}");
+    match source.get(&path).await {
+        Err(error) if error.code() == Some(404) => Err(forgotten()),
         Err(error) => Err(error.into()),
         Ok(Answer { tip, .. }) if tip != genesis => Err(StepError::inconclusive(format!(
             "{name} gave the prices of block {} instead",

@@ -9,7 +9,7 @@ use std::{
     time::UNIX_EPOCH,
 };
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::{net::UdpSocket, task::JoinHandle};
 
 const PACKET_BYTES: usize = 48;
@@ -44,16 +44,16 @@ impl TimeServer {
     }
 
     pub(super) fn set_offset(&self, offset_ns: i64) {
-        lock(&self.offsets).current = offset_ns;
+        self.offsets.lock().current = offset_ns;
     }
 
     pub(super) fn was_asked(&self) -> bool {
-        lock(&self.offsets).told.is_some()
+        self.offsets.lock().told.is_some()
     }
 
     /// Whether its client has yet to ask for a new offset.
     pub(super) fn has_news(&self) -> bool {
-        let offsets = lock(&self.offsets);
+        let offsets = self.offsets.lock();
         offsets.told.is_some_and(|it| it != offsets.current)
     }
 }
@@ -68,19 +68,14 @@ async fn serve(socket: UdpSocket, offsets: Arc<Mutex<Offsets>>) {
     let mut request = [0; PACKET_BYTES];
     while let Ok((length, client)) = socket.recv_from(&mut request).await {
         if length == PACKET_BYTES {
-            let now_ns = UNIX_EPOCH
-                .elapsed()
-                .unwrap_or_default()
-                .as_nanos()
-                .cast_signed();
+            let now = UNIX_EPOCH.elapsed().unwrap_or_default();
             let offset_ns = {
-                let Offsets { current, told } = &mut *lock(&offsets);
+                let Offsets { current, told } = &mut *offsets.lock();
                 *told.insert(*current)
             };
+            let unix_ns = now.as_nanos().cast_signed() + i128::from(offset_ns);
             // The client asks again.
-            let _ = socket
-                .send_to(&answer(&request, now_ns + i128::from(offset_ns)), client)
-                .await;
+            let _ = socket.send_to(&answer(&request, unix_ns), client).await;
         }
     }
 }
@@ -101,10 +96,6 @@ fn answer(request: &[u8; PACKET_BYTES], unix_ns: i128) -> Vec<u8> {
         time,
     ]
     .concat()
-}
-
-fn lock(offsets: &Mutex<Offsets>) -> MutexGuard<'_, Offsets> {
-    offsets.lock()
 }
 
 #[cfg(test)]

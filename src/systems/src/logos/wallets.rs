@@ -114,7 +114,7 @@ impl LogosWallets {
             signer,
         });
         let mut ops: Vec<Op> = inscription.into_iter().collect();
-        let mut keys = vec![("ed25519", "pk", json!(hex::encode(signer))); ops.len()];
+        let mut keys = vec![("ed25519", "Ed25519Sig", "pk", json!(hex::encode(signer))); ops.len()];
         let mut parts: Vec<_> = it.inputs.chunks(INPUTS_MAX).collect();
         parts.resize(parts.len().max(1), &[]);
         // The first transfer has all outputs: a transaction is balanced as a whole.
@@ -137,19 +137,14 @@ impl LogosWallets {
             } else {
                 json!(pks)
             };
-            keys.push(("zk", "pks", pks));
+            keys.push(("zk", "ZkSig", "pks", pks));
         }
         let id = TxId::from_bytes(transaction_hash(&ops)?);
         let (source, mut proofs) = (self.app.source(node)?, Vec::new());
-        for (scheme, field, key) in keys {
+        for (scheme, tag, field, key) in keys {
             let request = json!({"tx_hash": id.to_string(), field: key});
             let path = format!("/wallet/sign/{scheme}");
             let Signed { sig } = source.post(&path, &request).await?;
-            let tag = if scheme == "zk" {
-                "ZkSig"
-            } else {
-                "Ed25519Sig"
-            };
             proofs.push(json!({ tag: sig }));
         }
         let ops: Vec<Value> = ops.iter().map(Op::to_json).collect();

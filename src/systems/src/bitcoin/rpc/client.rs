@@ -95,9 +95,8 @@ impl BitcoinRpc {
         method: &str,
         params: Value,
     ) -> Result<T, SourceError> {
-        let request = json!({"jsonrpc": "2.0", "id": 0, "method": method, "params": params});
         let answered = async {
-            let answer = self.post(&request, longer).await?;
+            let answer = self.post(&request(0, method, params), longer).await?;
             decode::<Reply>(&answer)?.read()
         };
         answered.await.map_err(|kind| self.http.error(method, kind))
@@ -110,9 +109,7 @@ impl BitcoinRpc {
         method: &str,
         params: impl Iterator<Item = Value>,
     ) -> Result<Vec<T>, SourceError> {
-        let calls = params.enumerate().map(
-            |(id, params)| json!({"jsonrpc": "2.0", "id": id, "method": method, "params": params}),
-        );
+        let calls = params.enumerate().map(|(id, it)| request(id, method, it));
         let calls: Vec<Value> = calls.collect();
         if calls.is_empty() {
             return Ok(Vec::new());
@@ -151,16 +148,17 @@ impl BitcoinRpc {
     }
 }
 
+fn request(id: usize, method: &str, params: Value) -> Value {
+    json!({"jsonrpc": "2.0", "id": id, "method": method, "params": params})
+}
+
 /// `None` for the error with the code `absent`.
 pub(super) fn unless<T>(
     absent: i64,
     answer: Result<T, SourceError>,
 ) -> Result<Option<T>, SourceError> {
     match answer {
-        Err(SourceError {
-            kind: SourceErrorKind::Node { code, .. },
-            ..
-        }) if code == absent => Ok(None),
+        Err(error) if error.code() == Some(absent) => Ok(None),
         answer => answer.map(Some),
     }
 }

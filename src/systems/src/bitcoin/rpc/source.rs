@@ -14,7 +14,7 @@ use std::{
 use serde_json::{json, value::RawValue};
 use trellis_chain::{
     Block, BlockId, BlockPosition, ChainIdentity, ChainSource, Entry, Finality, Freshness, Head,
-    Mode, NetworkIdentity, Peers, SourceError, SourceErrorKind, TxId,
+    Mode, NetworkIdentity, Peers, SourceError, TxId,
     http::{HttpConfig, HttpConfigError},
     optional,
 };
@@ -78,13 +78,16 @@ impl BitcoinSource {
     }
 
     async fn header(&self, id: BlockId) -> Result<Option<BlockHeader>, SourceError> {
-        let header = self.rpc.call("getblockheader", json!([id.to_string()]));
-        unless(code::NOT_FOUND, header.await)
+        unless(code::NOT_FOUND, self.known_header(id).await)
     }
 
     async fn large_block(&self, id: BlockId) -> Result<Option<Block>, SourceError> {
         let fetch = Box::pin(body(self.rpc.clone(), id));
         self.large.fetch(id, fetch).await
+    }
+
+    async fn id_at(&self, height: u64) -> Result<BlockId, SourceError> {
+        self.rpc.call("getblockhash", json!([height])).await
     }
 
     /// The ids on the best chain at these heights, as far as it reaches.
@@ -106,7 +109,7 @@ impl ChainSource for BitcoinSource {
         let network = optional(network.await)?;
         Ok(ChainIdentity {
             chain_id: Some(info.chain),
-            genesis: Some(self.rpc.call("getblockhash", json!([0])).await?),
+            genesis: Some(self.id_at(0).await?),
             protocol: network.map(|it| format!("{} {}", it.protocolversion, it.subversion)),
             peer_id: self.address_id.clone(),
         })
@@ -118,7 +121,7 @@ impl ChainSource for BitcoinSource {
         Ok(Head {
             tip: info.bestblockhash,
             height: info.blocks,
-            finalised: self.rpc.call("getblockhash", json!([final_height])).await?,
+            finalised: self.id_at(final_height).await?,
             // The download state that nodes report is wrong on regtest.
             mode: if info.blocks >= info.headers {
                 Mode::Online
@@ -230,12 +233,8 @@ impl ChainSource for BitcoinSource {
         let raw = self
             .rpc
             .call::<String>("getblockheader", json!([id.to_string(), false]));
-        Ok(self
-            .compared
-            .raw_header
-            .every(Duration::ZERO, raw)
-            .await?
-            .and_then(|raw| header::forged(id, parent, &raw)))
+        let raw = self.compared.raw_header.every(Duration::ZERO, raw).await?;
+        Ok(raw.and_then(|raw| header::forged(id, parent, &raw)))
     }
 
     fn treat_as_public(&self) {
@@ -259,10 +258,7 @@ impl ChainSource for BitcoinSource {
     }
 
     async fn network_identity(&self) -> Result<NetworkIdentity, SourceError> {
-        let genesis = self
-            .compared
-            .genesis
-            .once(self.rpc.call("getblockhash", json!([0])));
+        let genesis = self.compared.genesis.once(self.id_at(0));
         Ok(NetworkIdentity {
             genesis: genesis.await.unwrap_or_default(),
             peer_id: self.address_id.clone(),
@@ -275,7 +271,7 @@ impl ChainSource for BitcoinSource {
         _: &BlockPosition,
         height: u64,
     ) -> Result<Option<BlockId>, SourceError> {
-        optional(self.rpc.call("getblockhash", json!([height])).await)
+        optional(self.id_at(height).await)
     }
 }
 
@@ -284,14 +280,7 @@ async fn body(rpc: BitcoinRpc, id: BlockId) -> Result<Option<Block>, SourceError
     let found = rpc.call::<RawBlock>("getblock", json!([id.to_string(), 2]));
     match found.await {
         // For some branches nodes have only headers; they report that with one of two codes.
-        Err(SourceError {
-            kind:
-                SourceErrorKind::Node {
-                    code: code::NOT_FOUND | code::MISC,
-                    ..
-                },
-            ..
-        }) => Ok(None),
+        Err(error) if matches!(error.code(), Some(code::NOT_FOUND | code::MISC)) => Ok(None),
         found => Ok(Some(found?.into())),
     }
 }

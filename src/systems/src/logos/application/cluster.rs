@@ -36,12 +36,8 @@ impl LogosApp {
 
     /// The address for `node`, unless the file names one.
     pub(super) fn time_server(&self, node: &NodeName) -> Option<String> {
-        let own = self
-            .layout
-            .lock()
-            .time_servers
-            .get(node)
-            .map(|it| it.address.to_string());
+        let servers = &self.layout.lock().time_servers;
+        let own = servers.get(node).map(|it| it.address.to_string());
         self.serves_time
             .then(|| own.unwrap_or_else(|| NO_TIME_SERVER.to_owned()))
     }
@@ -89,11 +85,8 @@ impl ClusterHooks for LogosApp {
     }
 
     fn has_old_time(&self, node: &NodeName) -> bool {
-        self.layout
-            .lock()
-            .time_servers
-            .get(node)
-            .is_some_and(TimeServer::has_news)
+        let servers = &self.layout.lock().time_servers;
+        servers.get(node).is_some_and(TimeServer::has_news)
     }
 
     fn lack_of_time(&self, node: &NodeName) -> Option<String> {

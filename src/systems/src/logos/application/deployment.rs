@@ -87,6 +87,11 @@ impl LogosApp {
         files.into_iter().all(release::has_deployment)
     }
 
+    pub(super) fn drop_genesis_overrides(&mut self) {
+        self.deployment_overrides
+            .retain(|path, _| !path.contains("genesis_block"));
+    }
+
     /// Whether this kind names another deployment file than the top of the application file does.
     fn has_own_source(&self) -> bool {
         self.release_file().value(DEPLOYMENT_SOURCE) != self.file().value(DEPLOYMENT_SOURCE)
@@ -157,9 +162,7 @@ impl LogosApp {
         let settings = || {
             let mut plain = self.for_kind(None);
             plain.generated = None;
-            plain
-                .deployment_overrides
-                .retain(|path, _| !path.contains("genesis_block"));
+            plain.drop_genesis_overrides();
             Ok(plain.deployment(network)?)
         };
         let block = generated.blocks.get(&program, genesis, network, settings)?;

@@ -10,7 +10,7 @@ use crate::logos::{generated::Generated, keys::is_peer_id, multiaddress};
 
 /// The peers from which a node downloads the chain before it goes online.
 #[derive(Clone)]
-pub(super) enum Ibd {
+pub(in crate::logos) enum Ibd {
     /// None. A late node gets old blocks as the parents of new ones.
     Off,
     /// All, for nodes that start late. Only an application without a port keeps this default.

@@ -122,9 +122,7 @@ impl LogosApp {
     pub(in crate::logos) fn read_costs(&mut self) -> Costs {
         let read = |mut release: Self| {
             // The genesis block does not exist yet.
-            release
-                .deployment_overrides
-                .retain(|path, _| !path.contains("genesis_block"));
+            release.drop_genesis_overrides();
             let text = release.deployment("").ok()?;
             let schedule = CostSchedule::of(&Document::parse(&text).ok()?);
             Some((release.kind, Arc::new(schedule)))

@@ -93,9 +93,7 @@ impl LogosSource {
                     .await?
             }
             Ok(Some(found)) => found,
-            Err(error) if matches!(error.kind, SourceErrorKind::Node { code: 404, .. }) => {
-                return Ok(None);
-            }
+            Err(error) if error.code() == Some(404) => return Ok(None),
             Err(error) => return Err(error),
         };
         decode(&found).map_err(|kind| self.http.error(format!("GET {path}"), kind))

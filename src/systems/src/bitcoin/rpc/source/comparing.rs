@@ -84,7 +84,7 @@ impl BitcoinSource {
         }))
     }
 
-    async fn known_header(&self, id: BlockId) -> Result<BlockHeader, SourceError> {
+    pub(super) async fn known_header(&self, id: BlockId) -> Result<BlockHeader, SourceError> {
         self.rpc
             .call("getblockheader", json!([id.to_string()]))
             .await

@@ -91,17 +91,12 @@ impl LogosSource {
             .time()
             .await?
             .and_then(|(info, _)| info.genesis_time_unix_ms);
+        let genesis = self.compared.genesis.once(self.first_block(time.is_some()));
         Ok(NetworkIdentity {
             chain_id: chain_id?,
             peer_id: peer_id?.flatten(),
             genesis_time_unix_ms: time,
-            genesis: self
-                .compared
-                .genesis
-                .once(self.first_block(time.is_some()))
-                .await
-                .unwrap_or_default()
-                .flatten(),
+            genesis: genesis.await.unwrap_or_default().flatten(),
         })
     }
 
@@ -208,10 +203,7 @@ impl LogosSource {
         }
         // No block has a height, so the oldest one of a pruned node could pass for the first.
         let last = (info.slot / info.height).saturating_mul(FIRST_BLOCK_WITHIN);
-        Ok(self
-            .final_blocks(0, last)
-            .await?
-            .first()
-            .map(|it| it.header.parent_block))
+        let blocks = self.final_blocks(0, last).await?;
+        Ok(blocks.first().map(|it| it.header.parent_block))
     }
 }
