@@ -48,6 +48,15 @@ impl LogAlarms {
         check(&regex_syntax::parse(text).map_err(|error| invalid(&error))?)?;
         Ok(pattern)
     }
+
+    /// Whether the application declares `line` an alarm.
+    pub(crate) fn is_declared(&self, line: &str) -> bool {
+        self.fails.iter().any(|pattern| pattern.is_match(line))
+    }
+
+    pub(crate) fn is_allowed(&self, line: &str) -> bool {
+        self.allows.iter().any(|pattern| pattern.is_match(line))
+    }
 }
 
 /// The parser has resolved all spellings of a character, and limits the depth.

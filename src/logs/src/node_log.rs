@@ -18,8 +18,8 @@ use self::telling::LAST_LINES;
 
 pub use copied::CopiedLog;
 pub use telling::{SEARCHED_MAX, report};
-pub(crate) use text::line_at;
 pub use text::{LogPart, Marker, parts, without_escapes};
+pub(crate) use text::{complete_lines, line_at};
 
 /// The maximum length of a shown line.
 const LINE_CHARS_MAX: usize = 500;
@@ -93,9 +93,14 @@ pub fn mark(path: &Path, marker: Marker) -> io::Result<()> {
 /// # Errors
 /// A folder that cannot be written.
 pub fn remove(path: &Path) -> io::Result<()> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        other => other,
+    unless_missing(fs::remove_file(path)).map(drop)
+}
+
+/// `None` in place of the error for a missing file.
+pub(crate) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
     }
 }
 
@@ -104,9 +109,8 @@ pub fn remove(path: &Path) -> io::Result<()> {
 /// # Errors
 /// A folder that cannot be written, or a full disk.
 pub fn cut_middle(path: &Path, (first, last): (u64, u64)) -> io::Result<()> {
-    let mut file = match File::open(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        other => other?,
+    let Some(mut file) = unless_missing(File::open(path))? else {
+        return Ok(());
     };
     let length = file.metadata()?.len();
     let Some(left_out) = length.checked_sub(first + last).filter(|bytes| *bytes > 0) else {
@@ -135,9 +139,9 @@ pub(crate) fn replacement_of(path: &Path) -> io::Result<NamedTempFile> {
 pub fn tail(path: &Path, lines: usize) -> io::Result<LogTail> {
     Ok(LogTail {
         source: path.display().to_string(),
-        lines: match File::open(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
-            other => last_lines(&mut other?, lines)?,
+        lines: match unless_missing(File::open(path))? {
+            Some(mut file) => last_lines(&mut file, lines)?,
+            None => Vec::new(),
         },
     })
 }

@@ -150,17 +150,13 @@ impl LogReader {
     /// Opens the log. If it has been replaced, alarms in the old one do not count.
     fn open(&mut self, path: &Path) -> io::Result<Option<File>> {
         let identity = |file: &File| file.metadata().map(|it| (it.dev(), it.ino()));
-        match File::open(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            other => {
-                let file = other?;
-                if let Some(old) = &self.file
-                    && identity(old)? != identity(&file)?
-                {
-                    *self = Self::default();
-                }
-                self.file = Some(file);
+        if let Some(file) = node_log::unless_missing(File::open(path))? {
+            if let Some(old) = &self.file
+                && identity(old)? != identity(&file)?
+            {
+                *self = Self::default();
             }
+            self.file = Some(file);
         }
         self.file.as_ref().map(File::try_clone).transpose()
     }
@@ -195,11 +191,10 @@ impl LogReader {
             }
             self.position += read as u64;
             self.partial.extend_from_slice(&chunk[..read]);
-            let end = self.partial.iter().rposition(|byte| *byte == b'\n');
-            let whole = match end {
-                Some(end) => end + 1,
-                None if self.partial.len() > LINE_BYTES_MAX => self.partial.len(),
-                None => continue,
+            let whole = match node_log::complete_lines(&self.partial) {
+                0 if self.partial.len() > LINE_BYTES_MAX => self.partial.len(),
+                0 => continue,
+                whole => whole,
             };
             let rest = self.partial.split_off(whole);
             let lines = std::mem::replace(&mut self.partial, rest);
@@ -228,8 +223,8 @@ impl LogReader {
             rest = after;
             // The rest of an unfinished line may allow it.
             if line.ends_with(UNFINISHED)
-                || self.ignores_panics && !is_declared(line, alarms)
-                || alarms.allows.iter().any(|allowed| allowed.is_match(line))
+                || self.ignores_panics && !alarms.is_declared(line)
+                || alarms.is_allowed(line)
             {
                 continue;
             }
@@ -267,12 +262,7 @@ impl LogReader {
             if let Some(alarm) = self.digest.alarms.last_mut() {
                 // Unless the alarm announces its message, a line without indentation may be about something else.
                 let is_part = self.is_open || alarm[0].ends_with(':');
-                if is_part
-                    && alarms
-                        .allows
-                        .iter()
-                        .any(|allowed| allowed.is_match(line.trim_end()))
-                {
+                if is_part && alarms.is_allowed(line.trim_end()) {
                     self.digest.alarms.pop();
                     self.is_open = false;
                     return after;
@@ -303,11 +293,6 @@ pub fn contains_any(alarm: &[String], texts: &[String]) -> bool {
         .any(|text| alarm.iter().any(|line| line.contains(text)))
 }
 
-/// Whether the application declares `line` an alarm.
-fn is_declared(line: &str, alarms: &LogAlarms) -> bool {
-    alarms.fails.iter().any(|pattern| pattern.is_match(line))
-}
-
 /// The text before the next alarm, the line of the alarm, and the text after it.
 fn next_alarm<'a>(text: &'a str, alarms: &LogAlarms) -> Option<(&'a str, &'a str, &'a str)> {
     if alarms.fails.is_empty() {
@@ -317,7 +302,7 @@ fn next_alarm<'a>(text: &'a str, alarms: &LogAlarms) -> Option<(&'a str, &'a str
     let mut position = 0;
     for ended in text.split_inclusive('\n') {
         let line = ended.trim_end_matches(['\r', '\n']);
-        if PANIC.is_match(line) || is_declared(line, alarms) {
+        if PANIC.is_match(line) || alarms.is_declared(line) {
             return Some((&text[..position], line, &text[position + ended.len()..]));
         }
         position += ended.len();

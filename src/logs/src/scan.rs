@@ -197,10 +197,7 @@ pub fn has_since_start(log: &Path, text: &str) -> io::Result<bool> {
 pub fn quoted_line(output: &[u8], pattern: &Regex) -> Option<String> {
     let is_break = |byte: &u8| *byte == b'\n';
     let found = pattern.find(output)?.start();
-    let begin = output[..found]
-        .iter()
-        .rposition(is_break)
-        .map_or(0, |end| end + 1);
+    let begin = node_log::complete_lines(&output[..found]);
     let line = String::from_utf8_lossy(output[begin..].split(is_break).next()?);
     // Before the cut, after which the rest of a secret would not be recognised.
     let line = readable::masked(&line);

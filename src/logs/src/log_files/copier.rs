@@ -277,8 +277,7 @@ impl Copier {
 
 /// Appends the lines that `text` completes to `log`.
 fn append_finished(log: &Path, cursor: &mut Cursor, text: &[u8]) -> io::Result<()> {
-    let end = text.iter().rposition(|byte| *byte == b'\n');
-    let (lines, rest) = text.split_at(end.map_or(0, |end| end + 1));
+    let (lines, rest) = text.split_at(node_log::complete_lines(text));
     if !lines.is_empty() {
         kept::append_lines(log, &[&cursor.unfinished[..], lines].concat())?;
         cursor.unfinished.clear();

@@ -36,11 +36,9 @@ impl Status {
     /// Replaces the file atomically, because steps read it meanwhile.
     pub(super) fn save(&self, log: &Path) -> io::Result<()> {
         let path = log.with_file_name(STATUS);
+        let error = self.error.as_deref().map(readable::masked);
         let masked = Self {
-            error: self
-                .error
-                .as_ref()
-                .map(|it| readable::masked(it).into_owned()),
+            error: error.map(String::from),
             matched: self.matched.clone(),
         };
         let mut file = node_log::replacement_of(&path)?;
@@ -147,8 +145,5 @@ pub(super) fn append_copy(log: &Path, name: &Path, text: &[u8]) -> io::Result<()
 }
 
 pub(super) fn remove_copies(log: &Path) -> io::Result<()> {
-    match fs::remove_dir_all(log.with_file_name(COPIES)) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        other => other,
-    }
+    node_log::unless_missing(fs::remove_dir_all(log.with_file_name(COPIES))).map(drop)
 }

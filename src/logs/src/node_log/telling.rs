@@ -28,10 +28,8 @@ pub fn report(output: &[u8], files: &[(String, Vec<u8>)]) -> Vec<String> {
     let last = &output[output.len().saturating_sub(LAST_MAX)..];
     let of_files = files.iter().filter_map(|(name, text)| {
         let (severity, lines) = telling(&lines_of(text))?;
-        Some((
-            severity,
-            lines.iter().map(|it| format!("{name}: {it}")).collect(),
-        ))
+        let named = lines.iter().map(|it| format!("{name}: {it}"));
+        Some((severity, named.collect()))
     });
     // The output often only points to a file, so each gets its say.
     let of_file: Option<(_, Vec<_>)> = of_files
@@ -91,10 +89,8 @@ fn telling(lines: &[String]) -> Option<(Severity, Vec<String>)> {
         .zip(0..)
         .max()?;
     if let Some(cause) = innermost_cause(lines, last) {
-        return Some((
-            worst,
-            vec![lines[cause].trim().to_owned(), lines[last].clone()],
-        ));
+        let cause = lines[cause].trim().to_owned();
+        return Some((worst, vec![cause, lines[last].clone()]));
     }
     // The last of several errors is often only `Aborting`.
     let earlier = severities[..last]

@@ -62,6 +62,12 @@ pub fn without_escapes(output: &[u8]) -> Cow<'_, [u8]> {
     ESCAPE.replace_all(output, b"")
 }
 
+/// The length of the complete lines in `bytes`.
+pub(crate) fn complete_lines(bytes: &[u8]) -> usize {
+    let end = bytes.iter().rposition(|byte| *byte == b'\n');
+    end.map_or(0, |end| end + 1)
+}
+
 /// The text before the line at `position`, the line, and the text after it.
 pub(crate) fn line_at(text: &str, position: usize) -> (&str, &str, &str) {
     let begin = text[..position].rfind('\n').map_or(0, |end| end + 1);

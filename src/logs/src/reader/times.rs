@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use crate::node_log::without_escapes;
+use crate::node_log::{complete_lines, without_escapes};
 
 /// The excerpt of a log has this many bytes of its beginning and of its end.
 const EXCERPT_BYTES: (u64, u64) = (128 << 10, 384 << 10);
@@ -99,10 +99,4 @@ fn read(file: &File, range: Range<u64>) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; length];
     file.read_exact_at(&mut bytes, range.start)?;
     Ok(bytes)
-}
-
-/// The length of the complete lines in `bytes`.
-fn complete_lines(bytes: &[u8]) -> usize {
-    let end = bytes.iter().rposition(|byte| *byte == b'\n');
-    end.map_or(0, |end| end + 1)
 }
