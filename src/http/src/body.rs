@@ -51,13 +51,8 @@ pub async fn body_for(
     bytes_max: usize,
 ) -> Result<Vec<u8>, BodyError> {
     let announced = response.content_length().unwrap_or_default();
-    let mut reader = Reader::new(
-        response.status(),
-        response.headers(),
-        announced,
-        bytes_max,
-        listener,
-    )?;
+    let headers = response.headers();
+    let mut reader = Reader::new(response.status(), headers, announced, bytes_max, listener)?;
     let broken = |error: reqwest::Error| BodyError::Broken(error.into());
     while let Some(chunk) = response.chunk().await.map_err(broken)? {
         reader.push(&chunk)?;

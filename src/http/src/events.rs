@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use crate::media_type_in;
 
 /// An event as the HTML standard delivers it (9.2.6). Cheap to clone.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Event {
     /// Its type; `None` for the default, `message`.
     pub kind: Option<Arc<str>>,
@@ -81,11 +81,8 @@ impl EventStream {
     /// Adds a message that has only data.
     pub fn add(&mut self, data: String) {
         self.keep(Event {
-            kind: None,
             data: data.into(),
-            id: None,
-            retry_ms: None,
-            is_comment: false,
+            ..Event::default()
         });
     }
 
@@ -108,11 +105,9 @@ impl EventStream {
         }
         if let Some(comment) = std::mem::take(&mut self.line).strip_prefix(b":") {
             self.keep(Event {
-                kind: None,
                 data: String::from_utf8_lossy(comment.trim_ascii()).into(),
-                id: None,
-                retry_ms: None,
                 is_comment: true,
+                ..Event::default()
             });
         }
     }

@@ -92,15 +92,14 @@ impl Gateway {
         let is_limit = status == StatusCode::TOO_MANY_REQUESTS
             || LIMITS.contains(&code)
             || !is_unavailable && headers.contains_key(RETRY_AFTER);
-        let pause = if is_limit {
-            self.rate_limit
-                .record(StatusCode::TOO_MANY_REQUESTS, headers)
+        let counts_as = if is_limit {
+            StatusCode::TOO_MANY_REQUESTS
         } else if is_unavailable || self.is_public.load(Relaxed) && !ABSENCES.contains(&code) {
-            self.rate_limit
-                .record(StatusCode::SERVICE_UNAVAILABLE, headers)
+            StatusCode::SERVICE_UNAVAILABLE
         } else {
-            self.rate_limit.record(StatusCode::OK, headers)
+            StatusCode::OK
         };
+        let pause = self.rate_limit.record(counts_as, headers);
         Some(match (pause, status.as_u16()) {
             (Some(pause), _) => Refusal::Limited(pause),
             (_, status @ (401 | 403)) => Refusal::Unauthorised(status),
@@ -125,10 +124,8 @@ fn error_in(status: StatusCode, body: &[u8]) -> Option<(i64, String)> {
     let answer: Value = serde_json::from_slice(body).unwrap_or_default();
     let error = &answer["error"];
     if let Some(code) = error["code"].as_i64() {
-        return Some((
-            code,
-            error["message"].as_str().unwrap_or_default().to_owned(),
-        ));
+        let message = error["message"].as_str().unwrap_or_default();
+        return Some((code, message.to_owned()));
     }
     let text = String::from_utf8_lossy(body)
         .chars()

@@ -61,11 +61,7 @@ impl<'a> PrivateTls<'a> {
     /// # Errors
     /// A text that is not PEM, or a key that does not belong to its certificate.
     pub fn config(self) -> Result<TlsConfig, TlsError> {
-        let config = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER))
-            .with_safe_default_protocol_versions()
-            .expect("ring supports TLS 1.2 and 1.3")
-            .dangerous()
-            .with_custom_certificate_verifier(self.verifier()?);
+        let config = self.verifier()?.into_config();
         let config = match self.identity {
             None => config.with_no_client_auth(),
             Some((chain, key)) => {
@@ -80,7 +76,7 @@ impl<'a> PrivateTls<'a> {
         Ok(TlsConfig(config))
     }
 
-    fn verifier(self) -> Result<Arc<Verifier>, TlsError> {
+    fn verifier(self) -> Result<Verifier, TlsError> {
         let invalid = |error: &dyn Display| TlsError(format!("invalid authority: {error}"));
         let trusted = certificates(self.authorities, "the authority")?;
         let mut roots = RootCertStore::empty();
@@ -97,11 +93,11 @@ impl<'a> PrivateTls<'a> {
                 ))
             })
         });
-        Ok(Arc::new(Verifier::Private {
+        Ok(Verifier::Private {
             chains: chains.build().map_err(|error| invalid(&error))?,
             trusted,
             name: name.transpose()?,
-        }))
+        })
     }
 }
 

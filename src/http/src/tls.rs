@@ -6,10 +6,10 @@ use std::{
 };
 
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error, OtherError, RootCertStore,
-    SignatureScheme,
+    CertificateError, ClientConfig, ConfigBuilder, DigitallySignedStruct, Error, OtherError,
+    RootCertStore, SignatureScheme,
     client::{
-        WebPkiServerVerifier,
+        WantsClientCert, WebPkiServerVerifier,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         verify_server_name,
     },
@@ -20,13 +20,7 @@ use rustls::{
 
 /// Trusts the system's certificate authorities. They are read at the first `https` request: most nodes use `http`, some machines have no certificates, and reading them is slow.
 pub(crate) fn system_config() -> ClientConfig {
-    // An explicit provider: the process-wide default belongs to the program that uses this crate.
-    ClientConfig::builder_with_provider(PROVIDER.clone())
-        .with_safe_default_protocol_versions()
-        .expect("ring supports TLS 1.2 and 1.3")
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Verifier::SystemRoots))
-        .with_no_client_auth()
+    Verifier::SystemRoots.into_config().with_no_client_auth()
 }
 
 #[allow(
@@ -59,6 +53,17 @@ pub(crate) enum Verifier {
     },
 }
 
+impl Verifier {
+    pub(crate) fn into_config(self) -> ConfigBuilder<ClientConfig, WantsClientCert> {
+        // An explicit provider: the process-wide default belongs to the program that uses this crate.
+        ClientConfig::builder_with_provider(PROVIDER.clone())
+            .with_safe_default_protocol_versions()
+            .expect("ring supports TLS 1.2 and 1.3")
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(self))
+    }
+}
+
 impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
@@ -68,16 +73,13 @@ impl ServerCertVerifier for Verifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let (chains, trusted, name) = match (self, &VERIFIER) {
-            (
-                Self::Private {
-                    chains,
-                    trusted,
-                    name,
-                },
-                _,
-            ) => (chains, &trusted[..], name.as_ref()),
-            (Self::SystemRoots, system) => (system.as_ref().ok_or_else(no_roots)?, &[][..], None),
+        let (chains, trusted, name) = match self {
+            Self::Private {
+                chains,
+                trusted,
+                name,
+            } => (chains, &trusted[..], name.as_ref()),
+            Self::SystemRoots => (VERIFIER.as_ref().ok_or_else(no_roots)?, &[][..], None),
         };
         let name = name.unwrap_or(server_name);
         match chains.verify_server_cert(end_entity, intermediates, name, ocsp_response, now) {
