@@ -235,12 +235,10 @@ fn unknown_type(message: &DynamicMessage) -> Option<String> {
         return message.fields().find_map(|(_, it)| unknown_type_in(it));
     }
     let any: Any = message.transcode_to().ok()?;
-    match descriptor
-        .parent_pool()
-        .get_message_by_name(type_name(&any))
-    {
+    let name = type_name(&any);
+    match descriptor.parent_pool().get_message_by_name(name) {
         Some(inner) => unknown_type(&DynamicMessage::decode(inner, &*any.value).ok()?),
-        None => Some(type_name(&any).to_owned()),
+        None => Some(name.to_owned()),
     }
 }
 

@@ -101,11 +101,8 @@ pub(crate) async fn with_symbol(
     });
     while let Some(question) = next {
         let found = ask(channel, question).await?.files.unwrap_or_default().all;
-        files.extend(
-            found
-                .into_iter()
-                .filter(|it| known.insert(it.name().to_owned())),
-        );
+        let is_new = |file: &FileDescriptorProto| known.insert(file.name().to_owned());
+        files.extend(found.into_iter().filter(is_new));
         let mut imports = files.iter().flat_map(|it| &it.dependency);
         let missing = imports.find(|it| !known.contains(*it) && asked.insert((*it).clone()));
         next = missing.map(|name| Question {
