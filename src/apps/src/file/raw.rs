@@ -4,7 +4,7 @@ mod administration;
 mod chain_driver;
 mod client;
 
-use std::{collections::BTreeMap, ops::Range, path::PathBuf, time::Duration};
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 use trellis_domain::{KindCounts, KindName};
 use trellis_settings::Limit;
 
@@ -413,32 +413,6 @@ pub(super) enum RawSteady {
 pub(super) enum RawFinalized {
     Depth(u32),
     Request(RawRequest),
-}
-
-impl RawChain {
-    pub(super) fn requests(&self) -> impl Iterator<Item = (&RawRequest, Range<usize>)> {
-        let optional = [
-            &self.transactions,
-            &self.at_height,
-            &self.chain_id,
-            &self.syncing,
-            &self.slot,
-            &self.epoch,
-            &self.peers,
-            &self.mine,
-            &self.mempool,
-            &self.submit,
-        ];
-        let requests = optional.into_iter().flatten();
-        let requests = requests.chain([&self.head, &self.block]);
-        let finalized = self.finalized.iter().filter_map(|it| match it.get_ref() {
-            RawFinalized::Request(request) => Some((request, it.span())),
-            RawFinalized::Depth(_) => None,
-        });
-        requests
-            .map(|it| (it.get_ref(), it.span()))
-            .chain(finalized)
-    }
 }
 
 impl RawIdentity {

@@ -74,6 +74,16 @@ fn errors_have_a_location_and_a_suggestion() {
             "secrets.key",
         ),
         (
+            "reset = [{ request = 'DELETE /', headers.b = 'Bearer env(KEY)' }]",
+            ":4:",
+            "secrets.key",
+        ),
+        (
+            "faults.a.inject = { request = 'POST /', headers.b = 'env(KEY)' }",
+            ":4:",
+            "secrets.key",
+        ),
+        (
             "env.A = '{% for a in range(9999) %}{% for b in range(9999) %}{% endfor %}{% endfor %}'",
             ":4:",
             "the template needs more than",

@@ -5,10 +5,7 @@ use std::{ops::Range, sync::LazyLock};
 use regex::Regex;
 
 use super::{Checked, Checker};
-use crate::file::{
-    raw::{RawFile, RawRequest, Spanned},
-    with_nested,
-};
+use crate::file::{raw::RawFile, with_nested};
 
 /// A tag with one of our variables. Other braces may be data.
 static TAG: LazyLock<Regex> = LazyLock::new(|| {
@@ -41,14 +38,6 @@ impl Checker<'_> {
             self.literal(value.as_str().unwrap_or_default(), &whole, "`values`")?;
         }
         Ok(())
-    }
-
-    pub(super) fn refuse_templates_in_headers(&self, raw: &Spanned<RawRequest>) -> Checked {
-        let RawRequest::Long { headers, .. } = raw.get_ref() else {
-            return Ok(());
-        };
-        let mut names = headers.keys();
-        names.try_for_each(|name| self.literal(name, &raw.span(), "the name of a header"))
     }
 
     pub(super) fn literal(&self, text: &str, span: &Range<usize>, place: &str) -> Checked {

@@ -165,7 +165,6 @@ impl Checker<'_> {
         raw: &Spanned<RawRequest>,
         within: Option<Duration>,
     ) -> Checked<Request> {
-        self.refuse_templates_in_headers(raw)?;
         let mut request = match raw.get_ref() {
             RawRequest::Short(text) => self.parse_request(text, &raw.span())?,
             RawRequest::Long {
@@ -176,6 +175,10 @@ impl Checker<'_> {
                 text,
                 stream,
             } => {
+                for (name, value) in headers {
+                    self.literal(name, &raw.span(), "the name of a header")?;
+                    self.refuse_env_call(value, &raw.span())?;
+                }
                 let request = self.parse_request(request, &raw.span())?;
                 let has_more = body.is_some() || !headers.is_empty();
                 if has_more && matches!(request.kind, RequestKind::Driver(_)) {
