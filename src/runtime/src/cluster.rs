@@ -11,7 +11,7 @@ use opaque::Opaque;
 use tokio::time::Instant;
 use tracing::warn;
 use trellis_bootstrap::{
-    Application, BootstrapError, BootstrapRequest, Bootstrapped, Fleet, MissingNode,
+    Application, BootstrapError, BootstrapRequest, Bootstrapped, Fleet, MissingNode, NodeControl,
     NodeOperations, PlannedOperation, Progress, ProviderError, ReadinessBarrier, SharedInventory,
     UnknownField, assign_kind, bootstrap,
 };
@@ -22,7 +22,6 @@ use trellis_domain::{
 use trellis_observation::{
     ObservationConfig, ObservationHandle, ObservationRuntime, Observer, SourceProvider,
 };
-use trellis_report::ClusterEvent;
 
 use crate::{
     Journal, NodeSources, OperationError, OperationHooks, Tasks, Timeline,
@@ -113,14 +112,13 @@ impl Cluster {
             describe_sources(&spec),
             spec.app
         ));
-        let logs = NodeLogs::new(request.cluster.logs.clone(), app.log_alarms());
-        let logs = logs.with_kinds(app.provisioning());
+        let folder = request.cluster.logs.clone();
+        let logs = NodeLogs::new(folder, app.log_alarms(), app.provisioning());
         let tasks = Tasks::child_of(&request.cancel);
         if !spec.sources.managed().is_empty() || kept.is_some() {
             journal.set_output(request.cluster.logs.clone());
-            tasks
-                .rewindable()
-                .spawn("logs", logs.clone().follow(journal.clone()));
+            let following = logs.clone().follow(journal.clone());
+            tasks.rewindable().spawn("logs", following);
         }
         let bootstrapped = match bootstrap_until_alarm(request, &logs, &journal).await {
             Ok(bootstrapped) => bootstrapped,
@@ -180,10 +178,8 @@ impl Cluster {
         if let Some(kept) = &cluster.inner.kept {
             let record = NodeRecord::of(&cluster);
             kept.look(&record, false).await;
-            cluster
-                .tasks()
-                .rewindable()
-                .spawn("kept nodes", Arc::clone(kept).follow(record));
+            let following = Arc::clone(kept).follow(record);
+            cluster.tasks().rewindable().spawn("kept nodes", following);
         }
         Ok(cluster)
     }
@@ -316,10 +312,8 @@ impl Cluster {
             runtime.shutdown().await;
             // The runtime goes on after a panic, but has lost what the observer knew.
             if let Some(panic) = observed.first_panic() {
-                journal.failed(
-                    VerdictKind::Environment,
-                    format!("the observer {:?}: {panic}", observed.name()),
-                );
+                let text = format!("the observer {:?}: {panic}", observed.name());
+                journal.failed(VerdictKind::Environment, text);
             }
         });
         handle
@@ -365,10 +359,9 @@ impl Cluster {
         if self.inner.kept.is_some() {
             self.inner.logs.report(&self.inner.journal).await;
         }
-        let Some(fleet) = &self.inner.fleet else {
+        let Some(control) = self.control() else {
             return;
         };
-        let control = fleet.control();
         self.inner.logs.note_teardown(&self.running()).await;
         if let Err(error) = control.halt().await {
             // The teardown retries, and fails the scenario if it cannot stop them either.
@@ -384,8 +377,7 @@ impl Cluster {
             }
             if let Some(error) = control.log_error(node.name()) {
                 let subject = format!("the log of {}", node.name());
-                let lost = ClusterEvent::NotKept { subject, error };
-                self.inner.journal.record_incident(lost);
+                self.inner.journal.not_kept(subject, error);
             }
         }
         self.inner.logs.report(&self.inner.journal).await;
@@ -423,7 +415,7 @@ impl Cluster {
     pub(crate) fn barrier(&self, within: Duration) -> ReadinessBarrier<'_> {
         ReadinessBarrier {
             app: &*self.inner.app,
-            control: self.inner.fleet.as_ref().map(|fleet| &**fleet.control()),
+            control: self.control(),
             within,
             inventory: &self.inner.inventory,
             unknown: self.inner.spec.unknown_identity,
@@ -434,6 +426,11 @@ impl Cluster {
     /// Records the states of the nodes at once, because the next step may depend on them or change them again.
     pub(crate) fn record_nodes(&self) {
         NodeRecord::of(self).update();
+    }
+
+    /// The backend of the managed nodes, if there are any.
+    pub(crate) fn control(&self) -> Option<&dyn NodeControl> {
+        Some(&**self.inner.fleet.as_ref()?.control())
     }
 }
 

@@ -47,9 +47,8 @@ impl<'a> ClusterSupervision<'a> {
 
     pub(crate) fn record_disk_failure(self, node: &NodeName, text: String) {
         let view = self.cluster.timeline().view();
-        let begin_us = view
-            .open_on(FaultKind::FailingDisk, node)
-            .map_or(0, |it| it.begin_us);
+        let fault = view.open_on(FaultKind::FailingDisk, node);
+        let begin_us = fault.map_or(0, |it| it.begin_us);
         self.locked_crash_records().disk_failure = Some((begin_us, text));
     }
 
@@ -116,14 +115,12 @@ impl<'a> ClusterSupervision<'a> {
         let not_local = || "Trellis copies it only for local nodes".to_owned();
         let node = self.cluster.node(name).ok();
         let node = node.and_then(|node| OwnedNode::try_from(&node).ok());
-        let (node, fleet) = node
-            .zip(self.cluster.inner.fleet.as_ref())
-            .ok_or_else(not_local)?;
-        let size = fleet.control().data_size(&node).await;
+        let (node, control) = node.zip(self.cluster.control()).ok_or_else(not_local)?;
+        let size = control.data_size(&node).await;
         if size.ok_or_else(not_local)? > BYTES_MAX {
             return Err(format!("it is larger than {} MiB", BYTES_MAX / MIB));
         }
-        let copied = fleet.control().collect_data(&node, &target).await;
+        let copied = control.collect_data(&node, &target).await;
         copied.map(|()| target).map_err(|error| in_one_line(&error))
     }
 

@@ -17,9 +17,8 @@ const REPORTED_WITHIN: Duration = Duration::from_secs(5);
 impl ClusterSupervision<'_> {
     /// Whether an open fault excuses crashes of `node`.
     pub(crate) fn may_crash(self, node: &NodeName) -> bool {
-        Excuses(&self.cluster.timeline().view())
-            .of(node, Symptom::Crash)
-            .is_some()
+        let view = self.cluster.timeline().view();
+        Excuses(&view).of(node, Symptom::Crash).is_some()
     }
 
     /// Sets whether `node` may end by itself and log alarms. Taking that back applies from its next start, so it must be down then.

@@ -26,7 +26,7 @@ pub enum OperationError {
         node: NodeName,
     },
     /// The backend failed.
-    #[error("could not {operation} {node}{}", Tail(log))]
+    #[error("could not {operation} {node}{}", tail(log.as_ref()))]
     Provider {
         /// The operation.
         operation: Operation,
@@ -50,7 +50,7 @@ pub enum OperationError {
         source: Box<BootstrapError>,
     },
     /// Operations on several nodes failed.
-    #[error("{} nodes failed:{}", .0.len(), Lines(.0))]
+    #[error("{} nodes failed:{}", .0.len(), lines(.0))]
     Several(Vec<OperationError>),
     /// A fault that cannot be injected or healed as it is written.
     #[error(transparent)]
@@ -143,6 +143,13 @@ impl OperationError {
         }
     }
 
+    pub(crate) fn no_operations(permit: &Permit) -> Self {
+        Self::NoOperations {
+            operation: permit.operation(),
+            node: permit.name().clone(),
+        }
+    }
+
     /// Wraps errors of `operation` on `node`.
     pub(crate) fn bootstrap(
         operation: Operation,
@@ -156,23 +163,12 @@ impl OperationError {
     }
 }
 
-struct Tail<'a>(&'a Option<LogTail>);
-
-impl fmt::Display for Tail<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            Some(log) if !log.lines.is_empty() => write!(f, "; its log:\n{log}"),
-            _ => Ok(()),
-        }
-    }
+fn tail(log: Option<&LogTail>) -> String {
+    let log = log.filter(|it| !it.lines.is_empty());
+    log.map_or_default(|log| format!("; its log:\n{log}"))
 }
 
-struct Lines<'a>(&'a [OperationError]);
-
-impl fmt::Display for Lines<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0
-            .iter()
-            .try_for_each(|error| write!(f, "\n  {}", in_one_line(error)))
-    }
+fn lines(errors: &[OperationError]) -> String {
+    let line = |error: &OperationError| format!("\n  {}", in_one_line(error));
+    errors.iter().map(line).collect()
 }

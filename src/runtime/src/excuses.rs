@@ -168,10 +168,8 @@ impl<'a> Excuses<'a> {
     fn spares(self, fault: &FaultPeriod, node: &NodeName, at_us: u64) -> bool {
         let reaches_majority = |node: &NodeName| {
             let is_cut_from = |other: &NodeName| {
-                let mut links = self
-                    .0
-                    .during(at_us, at_us)
-                    .filter_map(|it| it.link.as_ref());
+                let faults = self.0.during(at_us, at_us);
+                let mut links = faults.filter_map(|it| it.link.as_ref());
                 other != node && links.any(|ends| ends.contains(node) && ends.contains(other))
             };
             let reached = self.0.members().filter(|it| !is_cut_from(&it.name));

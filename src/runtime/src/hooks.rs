@@ -1,6 +1,6 @@
 //! Hooks that run before each operation on a node, so that observers can take a last look and expect its silence.
 
-use std::sync::{Arc, Weak};
+use std::sync::Weak;
 
 use parking_lot::Mutex;
 use trellis_domain::{Impact, NodeName, Operation};
@@ -32,14 +32,10 @@ impl OperationHooks {
     ) -> Vec<Box<dyn Send>> {
         let announced = Impact::of(operation).announced_as;
         let mut results = Vec::new();
-        for hook in self.living() {
+        let living: Vec<_> = self.0.lock().iter().filter_map(Weak::upgrade).collect();
+        for hook in living {
             results.push(hook.before(announced, node).await);
         }
         results
-    }
-
-    fn living(&self) -> Vec<Arc<dyn OperationHook>> {
-        let hooks = self.0.lock();
-        hooks.iter().filter_map(Weak::upgrade).collect()
     }
 }

@@ -3,7 +3,7 @@
 use std::{iter, path::Path};
 
 use trellis_bootstrap::ProviderError;
-use trellis_domain::{NodeHandle, OwnedNode};
+use trellis_domain::{NodeHandle, NodeName, OwnedNode};
 
 use crate::Cluster;
 
@@ -11,12 +11,20 @@ impl Cluster {
     /// Whether Trellis has started `node`, in this process or in the one that has lent it to this cluster.
     #[doc(hidden)]
     pub fn is_ours(&self, node: &NodeHandle) -> bool {
-        node.is_managed()
-            || self
-                .inner
-                .kept
-                .iter()
-                .any(|it| it.nodes().contains(node.name()))
+        node.is_managed() || self.is_lent(node.name())
+    }
+
+    /// The names of the nodes for which [`Self::is_ours`] holds.
+    #[doc(hidden)]
+    pub fn our_nodes(&self) -> Vec<NodeName> {
+        let inventory = self.inventory().snapshot();
+        let ours = inventory.nodes().filter(|node| self.is_ours(node));
+        ours.map(|node| node.name().clone()).collect()
+    }
+
+    /// Whether the node belongs to the lease of a kept cluster.
+    pub(crate) fn is_lent(&self, node: &NodeName) -> bool {
+        self.inner.kept.iter().any(|it| it.nodes.contains(node))
     }
 
     /// This cluster, and then its dependencies.
@@ -53,8 +61,8 @@ impl Cluster {
     /// Whether the environment has ended `node`, as in an eviction.
     #[doc(hidden)]
     pub fn is_disrupted(&self, node: &NodeHandle) -> bool {
-        let fleet = self.inner.fleet.as_ref();
-        fleet.is_some_and(|fleet| fleet.control().is_disrupted(node.name()))
+        self.control()
+            .is_some_and(|it| it.is_disrupted(node.name()))
     }
 
     /// Enters the alarms and the summaries of the logs into the journal without stopping the nodes.

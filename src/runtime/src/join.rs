@@ -31,12 +31,8 @@ impl Cluster {
         ready_within: Duration,
         data: Option<(&str, &NodeName)>,
     ) -> Result<NodeHandle, BootstrapError> {
-        let Some(fleet) = &self.inner.fleet else {
-            let node = node.name.clone();
-            return Err(BootstrapError::NoFleet { node });
-        };
-        self.inner
-            .journal
+        let fleet = self.fleet_for(&node.name)?;
+        self.journal()
             .note(format!("starting new node {}", node.name));
         let _turn = self.membership().turn_to_join(&node.name).await;
         let is_new = self.node(&node.name).is_err();

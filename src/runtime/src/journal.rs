@@ -118,7 +118,7 @@ impl Journal {
             log.record(Some(attempt), Event::Cluster(event.clone()));
         }
         let at = self.0.began.elapsed();
-        self.0.state.send_modify(|state| {
+        self.update(|state| {
             if state.entries.len() == ENTRIES_MAX {
                 state.entries.pop_front();
             }
@@ -135,7 +135,7 @@ impl Journal {
         result: &str,
     ) {
         let at = self.0.began.elapsed();
-        self.0.state.send_modify(|state| {
+        self.update(|state| {
             let done = state.operations.entry(node.clone()).or_default();
             done.retain(|(earlier, _)| *earlier != operation);
             done.push((operation, at));
@@ -191,9 +191,7 @@ impl Journal {
     /// Records what has refuted the claim of the current step.
     pub fn found(&self, finding: Finding) {
         self.observe_timed(|| vec![Fact::new("failure", None, &finding)]);
-        self.0
-            .state
-            .send_modify(|state| state.finding = Some(finding));
+        self.update(|state| state.finding = Some(finding));
     }
 
     /// What was last [found](Journal::found) in that step.
@@ -203,7 +201,7 @@ impl Journal {
 
     /// Sets the current step.
     pub fn begin_step(&self, text: String) {
-        self.0.state.send_modify(|state| {
+        self.update(|state| {
             state.step = text;
             state.finding = None;
         });
@@ -229,12 +227,12 @@ impl Journal {
 
     /// Drops those events, which no longer explain what follows.
     pub(crate) fn forget_entries(&self) {
-        self.0.state.send_modify(|state| state.entries.clear());
+        self.update(|state| state.entries.clear());
     }
 
     /// Drops all incidents, for a scenario that goes back to a time before them. Each fact is then written once more.
     pub(crate) fn forget_incidents(&self) {
-        self.0.state.send_modify(|state| state.incidents.clear());
+        self.update(|state| state.incidents.clear());
         self.0.facts.lock().clear();
     }
 
@@ -254,7 +252,12 @@ impl Journal {
 
     /// Stores the summaries of the nodes' logs, for use after the cluster is released.
     pub(crate) fn keep_logs(&self, digests: BTreeMap<NodeName, LogDigest>) {
-        self.0.state.send_modify(|state| state.logs.extend(digests));
+        self.update(|state| state.logs.extend(digests));
+    }
+
+    /// Changes the state, and wakes those that wait for a change.
+    fn update(&self, change: impl FnOnce(&mut State)) {
+        self.0.state.send_modify(change);
     }
 }
 

@@ -24,7 +24,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// The part of a lease that concerns one cluster, without its dependencies.
 pub(crate) struct Kept {
     pub(crate) lease: Arc<dyn Lease>,
-    nodes: Vec<NodeName>,
+    pub(crate) nodes: Vec<NodeName>,
     /// The folder with the copies of their logs.
     logs: PathBuf,
     /// How much of the log of each node is copied. `None` after the owner has failed.
@@ -47,10 +47,6 @@ impl Kept {
             logs,
             lease,
         }
-    }
-
-    pub(crate) fn nodes(&self) -> &[NodeName] {
-        &self.nodes
     }
 
     pub(crate) fn may_change(&self) -> bool {
@@ -119,17 +115,12 @@ impl Kept {
                 continue;
             };
             if !matches!(node.state, NodeState::Exited(_)) {
-                let log = node_log::explain(&copy, &[])?;
-                let taken_port = None;
-                record.note_end(
-                    node,
-                    &ExitReport {
-                        status,
-                        log,
-                        taken_port,
-                    },
-                    false,
-                );
+                let report = ExitReport {
+                    status,
+                    log: node_log::explain(&copy, &[])?,
+                    taken_port: None,
+                };
+                record.note_end(node, &report, false);
             }
         }
         Ok(())

@@ -15,9 +15,7 @@ impl Cluster {
     /// # Errors
     /// An unknown kind, or a cluster without managed nodes.
     pub fn assign_kind(&self, name: &NodeName, kind: &KindName) -> Result<(), BootstrapError> {
-        let fleet = self.inner.fleet.as_ref();
-        let fleet = fleet.ok_or_else(|| BootstrapError::NoFleet { node: name.clone() })?;
-        fleet.assign_kind(name, kind)
+        self.fleet_for(name)?.assign_kind(name, kind)
     }
 
     /// Stops a managed node if it runs, migrates it, starts it as `kind` with its data and addresses, and waits until it is ready. Then the setup of `kind` runs, unless it has run before.

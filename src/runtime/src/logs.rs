@@ -44,22 +44,18 @@ pub(crate) struct NodeLogs {
 
 impl NodeLogs {
     /// The logs in `folder`, and the alarm patterns of the application.
-    pub(crate) fn new(folder: PathBuf, alarms: LogAlarms) -> Self {
+    pub(crate) fn new(
+        folder: PathBuf,
+        alarms: LogAlarms,
+        provisioning: Option<Arc<dyn Provisioning>>,
+    ) -> Self {
         Self {
             folder,
             alarms: Arc::new(alarms),
-            provisioning: None,
+            provisioning,
             readers: Arc::default(),
             failure: Arc::default(),
             finished: Arc::default(),
-        }
-    }
-
-    /// The same, with the patterns of the kinds of `provisioning`.
-    pub(crate) fn with_kinds(self, provisioning: Option<Arc<dyn Provisioning>>) -> Self {
-        Self {
-            provisioning,
-            ..self
         }
     }
 
@@ -101,10 +97,8 @@ impl NodeLogs {
     /// Drops the alarms of nodes that have all ended.
     pub(crate) async fn forget_alarms(&self) {
         self.catch_up().await;
-        self.readers
-            .lock()
-            .values_mut()
-            .for_each(LogReader::forget_alarms);
+        let mut readers = self.readers.lock();
+        readers.values_mut().for_each(LogReader::forget_alarms);
     }
 
     /// Keeps what `nodes` log while they are torn down out of the lines for a failure report.
@@ -154,18 +148,13 @@ impl NodeLogs {
             }
             if let Some(error) = &digest.unreadable {
                 let log = log_file(&self.folder, node);
-                journal.record_incident(ClusterEvent::NotKept {
-                    subject: format!("the log of {node} ({})", log.display()),
-                    error: error.clone(),
-                });
+                let subject = format!("the log of {node} ({})", log.display());
+                journal.not_kept(subject, error.clone());
             }
         }
         journal.keep_logs(digests);
         if let Some(error) = self.failure.get() {
-            journal.record_incident(ClusterEvent::NotKept {
-                subject: format!("files in {}", self.folder.display()),
-                error: error.clone(),
-            });
+            journal.not_kept(format!("files in {}", self.folder.display()), error.clone());
         }
     }
 

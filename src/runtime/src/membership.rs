@@ -30,11 +30,8 @@ impl<'a> Membership<'a> {
 
     /// Whether the node was removed from the members, and has not started since.
     pub fn is_removed(self, name: &NodeName) -> bool {
-        self.cluster
-            .timeline()
-            .view()
-            .open_on(FaultKind::Removal, name)
-            .is_some()
+        let view = self.cluster.timeline().view();
+        view.open_on(FaultKind::Removal, name).is_some()
     }
 
     /// Asks the other nodes to add or remove this one, as the application declares it.
@@ -104,16 +101,14 @@ impl<'a> Membership<'a> {
         let _announced = cluster.hooks().announce(permit.operation(), name).await;
         let set = |is_open| cluster.timeline().set(FaultKind::Removal, name, is_open);
         set(true);
-        cluster
-            .supervision()
-            .expect_crashes(permit.node(), true)
-            .await;
+        let supervision = cluster.supervision();
+        supervision.expect_crashes(permit.node(), true).await;
         change.await.inspect_err(|_| set(false))?;
         if let Some(fleet) = &cluster.inner.fleet {
             fleet.set_removed(name);
         }
         cluster.record_operation(&permit, begun.elapsed(), "removed");
-        Ok(cluster.supervision().take_down(name).await?)
+        Ok(supervision.take_down(name).await?)
     }
 
     /// Waits until no other node joins, if nodes are announced.

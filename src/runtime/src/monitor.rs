@@ -11,8 +11,7 @@ impl Cluster {
     /// Whether the process of a managed node has ended or is ending, although the inventory may not show that yet.
     #[doc(hidden)]
     pub fn is_ending(&self, node: &NodeName) -> bool {
-        let fleet = self.inner.fleet.as_ref();
-        fleet.is_some_and(|fleet| fleet.control().is_ending(node))
+        self.control().is_some_and(|it| it.is_ending(node))
     }
 }
 
@@ -20,11 +19,8 @@ impl Cluster {
 pub(crate) fn start_monitor(cluster: &Cluster, name: &NodeName) {
     let managed = cluster.node(name).is_ok_and(|node| node.is_managed());
     if let Some(fleet) = cluster.inner.fleet.as_ref().filter(|_| managed) {
-        let watch = watch_exits(
-            name.clone(),
-            Arc::clone(fleet.control()),
-            NodeRecord::of(cluster),
-        );
+        let control = Arc::clone(fleet.control());
+        let watch = watch_exits(name.clone(), control, NodeRecord::of(cluster));
         let tasks = cluster.tasks().rewindable();
         tasks.spawn(format!("monitor of {name}"), watch);
     }

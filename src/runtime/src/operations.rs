@@ -4,7 +4,9 @@ use std::{collections::BTreeMap, future::Future, time::Duration};
 
 use futures::future::join_all;
 use tracing::warn;
-use trellis_bootstrap::{Fleet, LogTail, NodeOperations, ProviderError, StopReport};
+use trellis_bootstrap::{
+    BootstrapError, Fleet, LogTail, NodeOperations, ProviderError, StopReport,
+};
 use trellis_clock::Instant;
 use trellis_domain::{ManagedNode, NodeHandle, NodeName, NodeState, Operation, Permit};
 use trellis_report::ClusterEvent;
@@ -35,12 +37,10 @@ impl Cluster {
             .await?;
         let how = match (&report.crash, report.forced) {
             (Some(crash), _) => {
-                self.inner
-                    .journal
-                    .record_incident(ClusterEvent::StopCrashed {
-                        node: name.clone(),
-                        status: crash.clone(),
-                    });
+                self.journal().record_incident(ClusterEvent::StopCrashed {
+                    node: name.clone(),
+                    status: crash.clone(),
+                });
                 "crashed"
             }
             (None, true) => {
@@ -140,9 +140,8 @@ impl Cluster {
         self.permit(name, Operation::Restart)?;
         let fleet = self.fleet(&permit)?;
         let failed = OperationError::bootstrap(Operation::PatchConfig, name);
-        let written = fleet
-            .override_config(permit.name(), overrides)
-            .map_err(failed)?;
+        let written = fleet.override_config(permit.name(), overrides);
+        let written = written.map_err(failed)?;
         fleet.configure(permit.name()).await.map_err(failed)?;
         self.stop_for_restart(permit.node()).await?;
         let data = fleet.write_data(permit.name(), &written);
@@ -190,15 +189,10 @@ impl Cluster {
         if permit.node().is_managed() {
             return Ok(&**self.fleet(permit)?.control());
         }
-        let (node, operation) = (permit.node(), permit.operation());
-        let Some(operations) = &self.inner.operations else {
-            return Err(OperationError::NoOperations {
-                operation,
-                node: node.name().clone(),
-            });
-        };
+        let operations = self.inner.operations.as_deref();
+        let operations = operations.ok_or_else(|| OperationError::no_operations(permit))?;
         self.record_opt_in(permit);
-        Ok(&**operations)
+        Ok(operations)
     }
 
     pub(crate) fn record_opt_in(&self, permit: &Permit) {
@@ -214,13 +208,14 @@ impl Cluster {
 
     /// The owned nodes that the node of `permit` belongs to.
     pub(crate) fn fleet(&self, permit: &Permit) -> Result<&Fleet, OperationError> {
-        self.inner
-            .fleet
-            .as_deref()
-            .ok_or_else(|| OperationError::NoOperations {
-                operation: permit.operation(),
-                node: permit.name().clone(),
-            })
+        let fleet = self.inner.fleet.as_deref();
+        fleet.ok_or_else(|| OperationError::no_operations(permit))
+    }
+
+    /// The fleet, for a node that may not be in the inventory yet.
+    pub(crate) fn fleet_for(&self, node: &NodeName) -> Result<&Fleet, BootstrapError> {
+        let fleet = self.inner.fleet.as_deref();
+        fleet.ok_or_else(|| BootstrapError::NoFleet { node: node.clone() })
     }
 
     /// Executes a permitted operation on the backend, and measures it. An error contains the end of the node's log.
@@ -233,11 +228,9 @@ impl Cluster {
         F: Future<Output = Result<T, ProviderError>>,
     {
         let operations = self.operations(permit)?;
-        let _announced = self
-            .hooks()
-            .announce(permit.operation(), permit.name())
-            .await;
-        let injection = self.timeline().begin(permit.operation(), permit.name());
+        let name = permit.name();
+        let _announced = self.hooks().announce(permit.operation(), name).await;
+        let injection = self.timeline().begin(permit.operation(), name);
         let begun = Instant::now();
         let source = match operation(operations).await {
             Ok(value) => {

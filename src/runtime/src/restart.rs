@@ -39,12 +39,8 @@ impl<'a> Restart<'a> {
             let _announced = cluster.hooks().announce(permit.operation(), name).await;
             let begun = Instant::now();
             let failed = OperationError::bootstrap(permit.operation(), name);
-            let instance = cluster
-                .fleet(permit)?
-                .relaunch(name)
-                .await
-                .map_err(failed)?;
-            (instance, begun.elapsed())
+            let instance = cluster.fleet(permit)?.relaunch(name).await;
+            (instance.map_err(failed)?, begun.elapsed())
         } else {
             cluster.execute(permit, |node| node.start(permit)).await?
         };
@@ -74,10 +70,8 @@ impl<'a> Restart<'a> {
         let Self { cluster, permit } = *self;
         let name = permit.name();
         let failed = OperationError::bootstrap(permit.operation(), name);
-        cluster
-            .inventory()
-            .started(name, instance)
-            .map_err(failed)?;
+        let started = cluster.inventory().started(name, instance);
+        started.map_err(failed)?;
         let barrier = cluster.barrier(cluster.spec().ready_within);
         let logs = &cluster.inner.logs;
         let ready = Box::pin(barrier.admit_one(name));

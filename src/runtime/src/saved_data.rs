@@ -2,7 +2,7 @@
 
 use std::fs::File;
 
-use trellis_bootstrap::{BootstrapError, Fleet, InitOutputs, NodeAction, ProviderError, SavedData};
+use trellis_bootstrap::{BootstrapError, InitOutputs, NodeAction, ProviderError, SavedData};
 use trellis_domain::{NodeName, Operation};
 
 use crate::{Cluster, OperationError};
@@ -21,7 +21,7 @@ impl Cluster {
     }
 }
 
-impl<'a> DataCopies<'a> {
+impl DataCopies<'_> {
     /// Saves the data folder of a stopped node as `label`.
     ///
     /// # Errors
@@ -73,7 +73,7 @@ impl<'a> DataCopies<'a> {
         archive: File,
     ) -> Result<(), ProviderError> {
         let failed = |error| NodeAction::Operate(Operation::SaveData).failed(source, error);
-        let control = self.fleet_for(source).map_err(failed)?.control();
+        let control = self.cluster.fleet_for(source).map_err(failed)?.control();
         control.export_data(label, source, archive).await
     }
 
@@ -82,22 +82,12 @@ impl<'a> DataCopies<'a> {
     /// # Errors
     /// An invalid archive, a failed write, or a backend whose copies cannot leave their cluster.
     pub async fn import_data(self, data: &SavedData) -> Result<(), BootstrapError> {
-        self.fleet_for(&data.source)?.import(data).await
+        self.cluster.fleet_for(&data.source)?.import(data).await
     }
 
     /// The outputs of the initialisation of `node`, which belong to its data.
     pub fn init_outputs(self, node: &NodeName) -> InitOutputs {
-        let outputs = self
-            .cluster
-            .inner
-            .fleet
-            .as_ref()
-            .map(|fleet| fleet.outputs(node));
-        outputs.unwrap_or_default()
-    }
-
-    fn fleet_for(self, node: &NodeName) -> Result<&'a Fleet, BootstrapError> {
-        let fleet = self.cluster.inner.fleet.as_deref();
-        fleet.ok_or_else(|| BootstrapError::NoFleet { node: node.clone() })
+        let fleet = self.cluster.inner.fleet.as_ref();
+        fleet.map_or_default(|fleet| fleet.outputs(node))
     }
 }

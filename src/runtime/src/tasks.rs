@@ -146,13 +146,11 @@ impl Tasks {
     pub async fn shutdown(&self, within: Duration) -> Result<(), TaskFailure> {
         self.cancel.cancel();
         self.tracker.close();
-        match timeout(within, self.tracker.wait()).await {
-            Ok(()) => Ok(()),
-            Err(_) => Err(TaskFailure::StillRunning {
-                names: self.names(),
-                waited: within,
-            }),
-        }
+        let ended = timeout(within, self.tracker.wait()).await;
+        ended.map_err(|_| TaskFailure::StillRunning {
+            names: self.names(),
+            waited: within,
+        })
     }
 }
 

@@ -107,10 +107,7 @@ impl Timeline {
         let mut all = self.dependencies.lock();
         all.push(own.view.clone());
         Self {
-            dependents: iter::once(&self.view)
-                .chain(&self.dependents)
-                .cloned()
-                .collect(),
+            dependents: self.views().cloned().collect(),
             dependencies: Arc::clone(&self.dependencies),
             number: all.len(),
             ..own
@@ -250,8 +247,7 @@ impl Timeline {
 
     /// Changes its own view, and then that of each cluster to which it is a dependency.
     fn change<T>(&self, mut change: impl FnMut(&mut TimelineView, bool, u64) -> T) -> Vec<T> {
-        let views = iter::once(&self.view).chain(&self.dependents).enumerate();
-        let results = views.map(|(index, shared)| {
+        let results = self.views().enumerate().map(|(index, shared)| {
             let (result, changed) =
                 self.change_one(shared, |view, now_us| change(view, index > 0, now_us));
             // Only the last view has all faults, so the event log has its numbers.
@@ -265,6 +261,11 @@ impl Timeline {
             result
         });
         results.collect()
+    }
+
+    /// Its own view, and those of the clusters that depend on it.
+    fn views(&self) -> impl Iterator<Item = &SharedView> {
+        iter::once(&self.view).chain(&self.dependents)
     }
 
     fn change_dependencies(&self, change: impl Fn(&mut TimelineView, u64)) {
@@ -289,10 +290,8 @@ impl Timeline {
             view.version() != before
         });
         changed.dedup();
-        (
-            result.expect("send_if_modified calls its closure once"),
-            changed,
-        )
+        let result = result.expect("send_if_modified calls its closure once");
+        (result, changed)
     }
 }
 

@@ -3,7 +3,6 @@
 use std::{
     fmt,
     path::{Path, PathBuf},
-    sync::Arc,
     time::Duration,
 };
 
@@ -85,10 +84,8 @@ impl AimedFault {
     pub async fn arm(self, cluster: &Cluster) -> Result<(), OperationError> {
         self.begin(cluster).await?;
         let done = CancellationToken::new();
-        cluster
-            .supervision()
-            .armed()
-            .push((self.clone(), done.clone()));
+        let supervision = cluster.supervision();
+        supervision.armed().push((self.clone(), done.clone()));
         let (name, owned) = (self.to_string(), cluster.clone());
         cluster.tasks().spawn(name, async move {
             let happened = async { self.act(&owned, self.fired(&owned).await?).await };
@@ -129,31 +126,31 @@ impl AimedFault {
             // Observers take their last look now, since the node cannot wait for them at the point.
             cluster.hooks().announce(Operation::Kill, name).await;
         }
-        if cluster
-            .supervision()
-            .armed()
-            .iter()
-            .any(|it| it.0.node == *name && !it.1.is_cancelled())
-        {
+        let supervision = cluster.supervision();
+        let is_waiting =
+            |(fault, done): &(Self, CancellationToken)| fault.node == *name && !done.is_cancelled();
+        if supervision.armed().iter().any(is_waiting) {
             let problem = "it has one already; wait until that is reached";
             let action = format!("{operation} {name} at a crash point");
             return Err(OperationError::pointless(action, problem));
         }
         if self.fails_disk() {
-            cluster.supervision().begin_failing_disk(name).await?;
+            supervision.begin_failing_disk(name).await?;
         }
         let armed = move |it: &Supervisor| it.take_calls().and(it.arm(point));
-        cluster.supervision().supervise(name, armed).await
+        supervision.supervise(name, armed).await
+    }
+
+    /// The file at which the node has reached its point, if it has.
+    async fn reached(&self, cluster: &Cluster) -> Result<Option<PathBuf>, OperationError> {
+        let supervision = cluster.supervision();
+        supervision.supervise(&self.node, Supervisor::fired).await
     }
 
     /// Waits without a deadline, and returns the path of the call.
     async fn fired(&self, cluster: &Cluster) -> Result<PathBuf, OperationError> {
         loop {
-            if let Some(path) = cluster
-                .supervision()
-                .supervise(&self.node, Supervisor::fired)
-                .await?
-            {
+            if let Some(path) = self.reached(cluster).await? {
                 return Ok(path);
             }
             sleep(POLL_EVERY).await;
@@ -179,10 +176,7 @@ impl AimedFault {
             let ended = nodes.wait_for(|it| it.node(&self.node).is_ok_and(|it| it.state.is_down()));
             drop(timeout(self.within, ended).await);
             // A node may end at the first error of its disk.
-            cluster
-                .supervision()
-                .supervise(&self.node, Supervisor::fired)
-                .await
+            self.reached(cluster).await
         };
         tokio::select! {
             // The start must be entered before the node is killed.
@@ -222,11 +216,11 @@ impl AimedFault {
     }
 
     async fn disarm(&self, cluster: &Cluster, cause: Listing) -> Result<FileCalls, OperationError> {
-        cluster
-            .supervision()
+        let supervision = cluster.supervision();
+        supervision
             .supervise(&self.node, Supervisor::disarm)
             .await?;
-        cluster.supervision().record_calls(&self.node, cause).await
+        supervision.record_calls(&self.node, cause).await
     }
 
     /// Ends a fault whose point was not reached, and returns that as an error.
@@ -265,12 +259,7 @@ impl AimedFault {
         if timeout(within, done.cancelled()).await.is_ok() {
             return Ok(());
         }
-        if cluster
-            .supervision()
-            .supervise(&self.node, Supervisor::fired)
-            .await?
-            .is_some()
-        {
+        if self.reached(cluster).await?.is_some() {
             done.cancelled().await;
         }
         if done.is_cancelled() {
@@ -406,7 +395,7 @@ impl<'a> ClusterSupervision<'a> {
         let cluster = self.cluster;
         let permit = cluster.permit(name, crash.operation())?;
         let _injection = cluster.timeline().begin(permit.operation(), name);
-        let control = Arc::clone(cluster.fleet(&permit)?.control());
+        let control = cluster.fleet(&permit)?.control();
         let failed = OperationError::provider(&permit);
         let Crash::PowerLoss(loss) = crash else {
             control.kill(&permit).await.map_err(failed)?;

@@ -31,13 +31,8 @@ impl CrashStates {
         if !cluster.dependencies().is_empty() {
             return Err("it has a dependency");
         }
-        let parts = cluster
-            .inner
-            .fleet
-            .as_ref()
-            .zip(OwnedNode::try_from(node).ok());
-        let size = match parts {
-            Some((fleet, node)) => fleet.control().data_size(&node).await,
+        let size = match cluster.control().zip(OwnedNode::try_from(node).ok()) {
+            Some((control, node)) => control.data_size(&node).await,
             None => None,
         };
         size.ok_or("it is no local process")?;
@@ -56,10 +51,8 @@ impl CrashStates {
         request: impl FnOnce(States<'_>) -> Result<T, E> + Send + 'static,
     ) -> Result<T, OperationError> {
         let request = |it: &Supervisor| request(States(it));
-        self.cluster
-            .supervision()
-            .supervise(&self.node, request)
-            .await
+        let supervision = self.cluster.supervision();
+        supervision.supervise(&self.node, request).await
     }
 
     /// Runs `work` during a recording, or without a `recording` only lists its calls.
@@ -107,9 +100,8 @@ impl CrashStates {
         journal.forget_entries();
         journal.note(format!("restored the saved state of the {text}"));
         let texts = [earlier, &[text]].concat();
-        self.cluster
-            .supervision()
-            .replace_crashes(&self.node, &texts);
+        let supervision = self.cluster.supervision();
+        supervision.replace_crashes(&self.node, &texts);
         Ok(Some(texts))
     }
 

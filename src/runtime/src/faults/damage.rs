@@ -35,10 +35,8 @@ impl fmt::Display for DamagedFiles {
 impl Fault for DamagedFiles {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
         cluster.stop(&self.node).await?;
-        cluster
-            .supervision()
-            .damage(&self.node, &self.damage, self.seed)
-            .await
+        let Self { node, damage, seed } = self;
+        cluster.supervision().damage(node, damage, *seed).await
     }
 
     /// Injecting it fails unless a file has changed.
@@ -83,9 +81,8 @@ impl<'a> ClusterSupervision<'a> {
             damaged.nodes.remove(name);
         } else {
             damaged.nodes.insert(name.clone());
-            cluster
-                .timeline()
-                .explain_downtime(name, if is_wipe { "wipe" } else { "damage" });
+            let cause = if is_wipe { "wipe" } else { "damage" };
+            cluster.timeline().explain_downtime(name, cause);
         }
         cluster.progress().note(&format!("{name}: {done}"));
         cluster.record_operation(&permit, begun.elapsed(), &done);

@@ -24,9 +24,8 @@ impl DeclaredFault {
     }
 
     fn is_lasting(&self, cluster: &Cluster) -> bool {
-        cluster
-            .membership()
-            .declares(AdminRequest::Heal(&self.name), &self.node)
+        let request = AdminRequest::Heal(&self.name);
+        cluster.membership().declares(request, &self.node)
     }
 
     /// Returns whether that is a change.
@@ -65,16 +64,13 @@ impl fmt::Display for DeclaredFault {
 #[async_trait]
 impl Fault for DeclaredFault {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        let _announced = cluster
-            .hooks()
-            .announce(Operation::InjectDeclared, &self.node)
-            .await;
+        let hooks = cluster.hooks();
+        let _announced = hooks.announce(Operation::InjectDeclared, &self.node).await;
         if !self.set_open(cluster, true) {
             return Err(self.failed("inject", "it is not healed yet"));
         }
-        let injected = self
-            .send(cluster, AdminRequest::Inject(&self.name), "inject")
-            .await;
+        let request = AdminRequest::Inject(&self.name);
+        let injected = self.send(cluster, request, "inject").await;
         if injected.is_err() || !self.is_lasting(cluster) {
             self.set_open(cluster, false);
         }

@@ -29,11 +29,7 @@ impl fmt::Display for FullDisk {
 #[async_trait]
 impl Fault for FullDisk {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        let result = "no space is left";
-        cluster
-            .supervision()
-            .change_disk(&self.0, DiskChange::Fill, result)
-            .await
+        change_disk(cluster, &self.0, DiskChange::Fill, "no space is left").await
     }
 
     /// The node may have deleted files meanwhile, so their space is taken too.
@@ -43,10 +39,7 @@ impl Fault for FullDisk {
 
     async fn heal(&self, cluster: &Cluster) -> Result<(), OperationError> {
         let result = "its space is free again";
-        cluster
-            .supervision()
-            .change_disk(&self.0, DiskChange::Free, result)
-            .await
+        change_disk(cluster, &self.0, DiskChange::Free, result).await
     }
 }
 
@@ -57,30 +50,28 @@ impl ClusterSupervision<'_> {
     /// A refusal, a cluster that was started without such disks, or a size below the data of the node.
     pub async fn limit_disk(self, name: &NodeName, mebibytes: u32) -> Result<(), OperationError> {
         let change = DiskChange::Limit(u64::from(mebibytes) << 20);
-        let result = format!("{mebibytes} MiB");
-        self.change_disk(name, change, &result).await
+        change_disk(self.cluster, name, change, &format!("{mebibytes} MiB")).await
     }
+}
 
-    async fn change_disk(
-        self,
-        name: &NodeName,
-        change: DiskChange,
-        result: &str,
-    ) -> Result<(), OperationError> {
-        let cluster = self.cluster;
-        let (permit, begun) = (cluster.permit(name, Operation::LimitDisk)?, Instant::now());
-        let (control, timeline) = (cluster.fleet(&permit)?.control(), cluster.timeline());
-        let (fills, frees) = (change == DiskChange::Fill, change == DiskChange::Free);
-        if fills {
-            cluster.hooks().announce(Operation::LimitDisk, name).await;
-            timeline.set(FaultKind::FullDisk, permit.name(), true);
-        }
-        let changed = control.change_disk(&permit, change).await;
-        if (frees && changed.is_ok()) || (fills && changed.is_err()) {
-            timeline.set(FaultKind::FullDisk, permit.name(), false);
-        }
-        changed.map_err(OperationError::provider(&permit))?;
-        cluster.record_operation(&permit, begun.elapsed(), result);
-        Ok(())
+async fn change_disk(
+    cluster: &Cluster,
+    name: &NodeName,
+    change: DiskChange,
+    result: &str,
+) -> Result<(), OperationError> {
+    let (permit, begun) = (cluster.permit(name, Operation::LimitDisk)?, Instant::now());
+    let (control, timeline) = (cluster.fleet(&permit)?.control(), cluster.timeline());
+    let (fills, frees) = (change == DiskChange::Fill, change == DiskChange::Free);
+    if fills {
+        cluster.hooks().announce(Operation::LimitDisk, name).await;
+        timeline.set(FaultKind::FullDisk, permit.name(), true);
     }
+    let changed = control.change_disk(&permit, change).await;
+    if (frees && changed.is_ok()) || (fills && changed.is_err()) {
+        timeline.set(FaultKind::FullDisk, permit.name(), false);
+    }
+    changed.map_err(OperationError::provider(&permit))?;
+    cluster.record_operation(&permit, begun.elapsed(), result);
+    Ok(())
 }

@@ -86,12 +86,11 @@ impl ClusterSupervision<'_> {
     /// A note for each kind of call that the supervisor of a node could not follow.
     pub(super) async fn blind_spots(self) -> Vec<String> {
         let mut notes = Vec::new();
-        let Some(fleet) = &self.cluster.inner.fleet else {
+        let Some(control) = self.cluster.control() else {
             return notes;
         };
         let inventory = self.cluster.inventory().snapshot();
         for node in inventory.nodes() {
-            let control = &**fleet.control();
             let refused = refused_calls(control, node).await;
             let refused = refused.map(|it| format!("{it}; the code that uses them was not tested"));
             for spot in refused.into_iter().chain(unseen_calls(control, node).await) {
@@ -124,13 +123,8 @@ impl ClusterSupervision<'_> {
     ) -> Result<T, OperationError> {
         let permit = self.cluster.permit(name, Operation::TraceFiles)?;
         let failed = OperationError::provider(&permit);
-        let supervisor = self
-            .cluster
-            .fleet(&permit)?
-            .control()
-            .supervisor(&permit)
-            .await;
-        let supervisor = supervisor.map_err(&failed)?;
+        let control = self.cluster.fleet(&permit)?.control();
+        let supervisor = control.supervisor(&permit).await.map_err(&failed)?;
         let done = spawn_blocking(move || work(&supervisor).map_err(Into::into)).await;
         let action = NodeAction::Operate(permit.operation());
         done.unwrap_or_else(|error| Err(error.into()))

@@ -1,14 +1,14 @@
 //! Faults that change the system calls of a node: slow and failing syncs, and wrong clocks. All last across restarts.
 
-use std::{fmt, slice, time::Duration};
+use std::{fmt, time::Duration};
 
 use futures::future::join_all;
-use trellis_bootstrap::{Interference, Loss};
+use trellis_bootstrap::Interference;
 use trellis_clock::{Instant, sleep};
 use trellis_domain::{NodeName, Operation, VerdictKind};
 use trellis_macros::async_trait;
 
-use crate::{Cluster, ClusterSupervision, Fault, FaultKind, OperationError};
+use crate::{Cluster, ClusterSupervision, Fault, FaultKind, OperationError, PowerLoss};
 
 /// How long a running node may take to make a call that a fault changes.
 pub(super) const TOUCHED_WITHIN: Duration = Duration::from_secs(10);
@@ -75,58 +75,42 @@ impl fmt::Display for CallFault {
 #[async_trait]
 impl Fault for CallFault {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        let earlier = cluster
-            .supervision()
-            .open_among(rivals(self.kind), &self.node);
+        let kind = self.kind;
+        let name = &self.node;
+        let supervision = cluster.supervision();
+        let earlier = supervision.open_among(rivals(kind), name);
         if let Some(earlier) = earlier {
-            cluster
-                .supervision()
-                .confirm_calls(earlier, &self.node)
-                .await?;
+            supervision.confirm_calls(earlier, name).await?;
         }
-        if self.kind == FaultKind::WrongClock {
-            cluster
-                .supervision()
-                .require_time("set the clock of", &self.node)
-                .await?;
+        if kind == FaultKind::WrongClock {
+            supervision.require_time("set the clock of", name).await?;
         } else {
             cluster
                 .hooks()
-                .announce(Operation::DisturbSyncs, &self.node)
+                .announce(Operation::DisturbSyncs, name)
                 .await;
         }
-        let node = cluster.node(&self.node)?;
-        cluster.timeline().set(self.kind, &self.node, true);
-        if cluster.supervision().may_crash(&self.node) {
-            cluster.supervision().expect_crashes(&node, true).await;
+        let node = cluster.node(name)?;
+        cluster.timeline().set(kind, name, true);
+        if supervision.may_crash(name) {
+            supervision.expect_crashes(&node, true).await;
         }
-        let changed = cluster
-            .supervision()
-            .interfere(self.kind, &self.node, self.how)
-            .await;
-        let ended = if changed.is_ok() {
-            earlier
-        } else {
-            Some(self.kind)
-        };
-        if let Some(ended) = ended.filter(|_| earlier != Some(self.kind)) {
-            cluster.timeline().set(ended, &self.node, false);
+        let changed = supervision.interfere(kind, name, self.how).await;
+        let ended = if changed.is_ok() { earlier } else { Some(kind) };
+        if let Some(ended) = ended.filter(|_| earlier != Some(kind)) {
+            cluster.timeline().set(ended, name, false);
         }
         changed
     }
 
     async fn confirm(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        cluster
-            .supervision()
-            .confirm_calls(self.kind, &self.node)
-            .await
+        let supervision = cluster.supervision();
+        supervision.confirm_calls(self.kind, &self.node).await
     }
 
     async fn heal(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        cluster
-            .supervision()
-            .end_interference(self.kind, &self.node)
-            .await
+        let supervision = cluster.supervision();
+        supervision.end_interference(self.kind, &self.node).await
     }
 }
 
@@ -171,10 +155,7 @@ impl Fault for DiskFailure {
             self.fault.heal(cluster).await?;
             sleep(Duration::from_secs(1)).await;
         }
-        cluster
-            .supervision()
-            .cut_power(slice::from_ref(node), Loss::All)
-            .await?;
+        PowerLoss::of(node.clone()).inject(cluster).await?;
         if !self.is_repaired_first {
             self.fault.heal(cluster).await?;
         }
@@ -244,10 +225,8 @@ impl ClusterSupervision<'_> {
 
     fn open_among(self, kinds: &[FaultKind], name: &NodeName) -> Option<FaultKind> {
         let view = self.cluster.timeline().view();
-        kinds
-            .iter()
-            .copied()
-            .find(|kind| view.open_on(*kind, name).is_some())
+        let is_open = |kind: &FaultKind| view.open_on(*kind, name).is_some();
+        kinds.iter().copied().find(is_open)
     }
 
     async fn end_interference(
@@ -272,11 +251,8 @@ impl ClusterSupervision<'_> {
     ) -> Result<(), OperationError> {
         let cluster = self.cluster;
         let (permit, begun) = (cluster.permit(name, operation(kind))?, Instant::now());
-        let changed = cluster
-            .fleet(&permit)?
-            .control()
-            .interfere(&permit, how)
-            .await;
+        let control = cluster.fleet(&permit)?.control();
+        let changed = control.interfere(&permit, how).await;
         changed.map_err(OperationError::provider(&permit))?;
         if let (Interference::ClockOffset(offset_ns), Some(hooks)) = (how, cluster.app().hooks()) {
             hooks.clock_set(name, offset_ns);
@@ -292,12 +268,8 @@ impl ClusterSupervision<'_> {
         name: &NodeName,
     ) -> Result<(), OperationError> {
         let deadline = Instant::now() + TOUCHED_WITHIN;
-        while let Some(problem) = self
-            .cluster
-            .app()
-            .hooks()
-            .and_then(|it| it.lack_of_time(name))
-        {
+        let hooks = self.cluster.app().hooks();
+        while let Some(problem) = hooks.and_then(|it| it.lack_of_time(name)) {
             let node = self.cluster.node(name)?;
             if !node.is_managed() || !node.state.is_running() {
                 break;
@@ -323,11 +295,9 @@ impl ClusterSupervision<'_> {
         loop {
             let is_last = Instant::now() >= deadline || !cluster.node(name)?.state.is_running();
             let count = control.changed_calls(&permit).await;
-            let has_old_time = kind == FaultKind::WrongClock
-                && cluster
-                    .app()
-                    .hooks()
-                    .is_some_and(|it| it.has_old_time(name));
+            let hooks = cluster.app().hooks();
+            let has_old_time =
+                kind == FaultKind::WrongClock && hooks.is_some_and(|it| it.has_old_time(name));
             if count.map_err(OperationError::provider(&permit))? > 0 && !has_old_time {
                 return Ok(());
             }
@@ -378,10 +348,8 @@ fn describe(how: Interference) -> String {
         Interference::FailingSyncs => "each fails".to_owned(),
         Interference::ClockOffset(offset_ns) if offset_ns != 0 => {
             let offset = humantime::format_duration(Duration::from_nanos(offset_ns.unsigned_abs()));
-            format!(
-                "{offset} {}",
-                if offset_ns > 0 { "ahead" } else { "behind" }
-            )
+            let side = if offset_ns > 0 { "ahead" } else { "behind" };
+            format!("{offset} {side}")
         }
         _ => "normal".to_owned(),
     }

@@ -17,18 +17,11 @@ impl Fault for NetworkFault {
         let others = other_nodes(cluster, links).await;
         for node in self.nodes() {
             // A kept cluster has links only if its lease allows their faults.
-            let is_lent = cluster
-                .inner
-                .kept
-                .iter()
-                .any(|it| it.nodes().contains(node));
-            if !others.contains(node) && !is_lent {
+            if !others.contains(node) && !cluster.is_lent(node) {
                 cluster.permit(node, Operation::DisturbNetwork)?;
             }
         }
-        let nodes = cluster.inventory().snapshot();
-        let managed = nodes.nodes().filter(|node| cluster.is_ours(node));
-        self.check(&managed.map(|it| it.name().clone()).collect::<Vec<_>>())?;
+        self.check(&cluster.our_nodes())?;
         self.port()
             .map_or(Ok(()), |port| check_port(cluster, port))?;
         // A node of another cluster that a partition does not name is in all of its groups.
@@ -44,10 +37,8 @@ impl Fault for NetworkFault {
         for node in self.nodes() {
             let owner = Some(cluster.of_node(node)).filter(|it| it.id() != cluster.id());
             for cluster in owner.into_iter().chain([cluster]) {
-                cluster
-                    .hooks()
-                    .announce(Operation::DisturbNetwork, node)
-                    .await;
+                let hooks = cluster.hooks();
+                hooks.announce(Operation::DisturbNetwork, node).await;
             }
         }
         let applied = applied.on_port(self.port().cloned());
@@ -85,15 +76,13 @@ async fn other_nodes(cluster: &Cluster, links: &Links) -> Vec<NodeName> {
 
 fn check_port(cluster: &Cluster, port: &EndpointName) -> Result<(), InvalidFault> {
     let mut known = BTreeSet::new();
-    for cluster in cluster.dependencies().iter().chain([cluster]) {
-        let nodes = cluster.inventory().snapshot();
-        let endpoints = nodes.nodes().flat_map(|node| &node.endpoints);
-        known.extend(endpoints.map(|it| it.name().to_string()));
+    for node in cluster.all_nodes() {
+        known.extend(node.endpoints.iter().map(|it| it.name().to_string()));
     }
     if known.contains(port.as_str()) {
         return Ok(());
     }
-    let known = Vec::from_iter(known).join(", ");
+    let known = readable::joined(known, ", ");
     Err(InvalidFault::new(format!(
         "no node has a port {port}; the ports are {known}"
     )))

@@ -43,10 +43,8 @@ impl fmt::Display for PowerLoss {
 #[async_trait]
 impl Fault for PowerLoss {
     async fn inject(&self, cluster: &Cluster) -> Result<(), OperationError> {
-        cluster
-            .supervision()
-            .cut_power(slice::from_ref(&self.0), self.1)
-            .await
+        let nodes = slice::from_ref(&self.0);
+        cluster.supervision().cut_power(nodes, self.1).await
     }
 
     /// Injecting it fails unless the node has ended, and had written.
@@ -82,16 +80,12 @@ impl ClusterSupervision<'_> {
         };
         try_join_all(permits.iter().map(freeze)).await?;
         let have_written = join_all(permits.iter().map(|it| self.lose_power(it, loss, None))).await;
-        if have_written
-            .into_iter()
-            .collect::<Result<Vec<_>, _>>()?
-            .contains(&true)
-        {
+        let have_written: Vec<bool> = have_written.into_iter().collect::<Result<_, _>>()?;
+        if have_written.contains(&true) {
             return Ok(());
         }
-        let names: Vec<&str> = names.iter().map(NodeName::as_str).collect();
         Err(OperationError::Unconfirmed {
-            fault: format!("power loss of {}", names.join(", ")),
+            fault: format!("power loss of {}", readable::joined(names, ", ")),
             seen: "no write to the data folder was seen; keep the data in {{ node.data }}, and write first".to_owned(),
         })
     }
@@ -99,10 +93,8 @@ impl ClusterSupervision<'_> {
     /// For a node that does not start, if it has lost power before the files of its first start were written back.
     pub(crate) fn suggest_write_back(self, name: &NodeName) {
         let view = self.cluster.timeline().view();
-        let joined_us = view
-            .members()
-            .find(|it| it.name == *name)
-            .map_or(0, |it| it.joined_us);
+        let member = view.members().find(|it| it.name == *name);
+        let joined_us = member.map_or(0, |it| it.joined_us);
         let downtime = view.open_on(FaultKind::Downtime, name);
         let loss = downtime.filter(|it| it.cause.as_deref() == Some(CAUSE));
         let is_early = loss.is_some_and(|it| it.begin_us < joined_us + WRITTEN_BACK_AFTER_US);

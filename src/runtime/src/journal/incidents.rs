@@ -43,7 +43,7 @@ impl Journal {
     }
 
     pub(crate) fn set_doubt(&self, text: String) {
-        self.0.state.send_modify(|state| state.doubt = Some(text));
+        self.update(|state| state.doubt = Some(text));
     }
 
     /// Why no violation can be proven any more, if that is so.
@@ -53,9 +53,7 @@ impl Journal {
     }
 
     pub(crate) fn set_output(&self, folder: PathBuf) {
-        self.0
-            .state
-            .send_modify(|state| state.output = Some(folder));
+        self.update(|state| state.output = Some(folder));
     }
 
     /// The kind of a failure that is seen now, and `seems` to have this one.
@@ -125,13 +123,8 @@ impl Journal {
     /// Cancel-safe.
     pub async fn await_violation(&self) -> String {
         let mut changes = self.0.state.subscribe();
-        loop {
-            if let Some(text) = violation(&changes.borrow_and_update()) {
-                return text;
-            }
-            let changed = changes.changed().await;
-            changed.expect("self owns the sender");
-        }
+        let state = changes.wait_for(|state| violation(state).is_some()).await;
+        violation(&state.expect("self owns the sender")).expect("it was just seen")
     }
 
     /// Records that `node` ended and no step ended it.
@@ -141,7 +134,7 @@ impl Journal {
         }
         let instance = node.instance.clone().unwrap_or_default();
         if is_disrupted {
-            self.0.state.send_modify(note_disruption);
+            self.update(note_disruption);
             // Unlike an end of its own, no step can expect this and no fault excuses it.
             let text = format!("{} ({instance}) was {}", node.name(), report.status);
             self.failed(VerdictKind::Environment, text);
@@ -173,7 +166,7 @@ impl Journal {
 
     /// Sets the last incarnation of `node` that may end by itself.
     pub(crate) fn excuse_ends(&self, node: &NodeName, last: u32) {
-        self.0.state.send_modify(|state| {
+        self.update(|state| {
             state.may_end.insert(node.clone(), last);
         });
     }
@@ -186,18 +179,14 @@ impl Journal {
     /// The ends that a fault explains and that no step has expected.
     pub(crate) fn excused_ends(&self) -> Vec<ClusterEvent> {
         let state = self.0.state.borrow();
-        let ends = state
-            .incidents
-            .iter()
-            .filter(|it| it.is_excused && !it.is_expected);
+        let incidents = state.incidents.iter();
+        let ends = incidents.filter(|it| it.is_excused && !it.is_expected);
         ends.map(|it| it.event.clone()).collect()
     }
 
     /// Allows nodes with damaged data to refuse to start, and to end later.
     pub fn allow_refusals(&self) {
-        self.0
-            .state
-            .send_modify(|state| state.allows_refusals = true);
+        self.update(|state| state.allows_refusals = true);
     }
 
     pub(crate) fn allows_refusals(&self) -> bool {
@@ -234,9 +223,7 @@ impl Journal {
     /// Allows alarms that contain `text`, before and after this call.
     pub fn allow_alarm(&self, text: &str) {
         let text = text.to_owned();
-        self.0
-            .state
-            .send_modify(|state| state.allowed_alarms.push(text));
+        self.update(|state| state.allowed_alarms.push(text));
     }
 
     /// The texts of [`Journal::allow_alarm`].
@@ -246,9 +233,7 @@ impl Journal {
 
     /// Promises that no call of [`Journal::allow_alarm`] follows. An alarm then ends the wait for a start.
     pub fn allow_no_further_alarms(&self) {
-        self.0
-            .state
-            .send_modify(|state| state.has_all_allowed_alarms = true);
+        self.update(|state| state.has_all_allowed_alarms = true);
     }
 
     /// The texts of [`Journal::allow_alarm`]; `None` while more may follow.

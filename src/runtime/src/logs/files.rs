@@ -13,13 +13,13 @@ use crate::{Cluster, Journal, node_record::NodeRecord};
 impl Cluster {
     /// Waits until the logs of the managed nodes have all that those have written to their own log files so far.
     pub async fn read_log_files(&self) {
-        self.read_log_files_of(&managed_names(self)).await;
+        self.read_log_files_of(&self.our_nodes()).await;
     }
 
     /// Before the nodes are ended: reports the files that cannot be searched for the alarms of the application.
     pub(crate) async fn read_log_files_for_alarms(&self) {
         let logs = &self.inner.logs;
-        let mut nodes = managed_names(self);
+        let mut nodes = self.our_nodes();
         self.read_log_files_of(&nodes).await;
         nodes.retain(|node| !logs.alarms_of(node).fails.is_empty());
         for node in nodes {
@@ -34,10 +34,8 @@ impl Cluster {
         if let Some(kept) = &self.inner.kept {
             kept.look(&NodeRecord::of(self), true).await;
         }
-        if let Some(fleet) = &self.inner.fleet {
-            let reads = nodes
-                .iter()
-                .map(|node| fleet.control().read_log_files(node));
+        if let Some(control) = self.control() {
+            let reads = nodes.iter().map(|node| control.read_log_files(node));
             join_all(reads.collect::<Vec<_>>()).await;
         }
     }
@@ -86,10 +84,4 @@ impl NodeLogs {
             }
         }
     }
-}
-
-fn managed_names(cluster: &Cluster) -> Vec<NodeName> {
-    let inventory = cluster.inventory().snapshot();
-    let managed = inventory.nodes().filter(|node| cluster.is_ours(node));
-    managed.map(|node| node.name().clone()).collect()
 }

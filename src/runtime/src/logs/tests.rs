@@ -18,7 +18,7 @@ struct TestLog {
 impl TestLog {
     fn new(alarms: LogAlarms) -> Self {
         let home = tempfile::tempdir().unwrap();
-        let logs = NodeLogs::new(home.path().to_owned(), alarms);
+        let logs = NodeLogs::new(home.path().to_owned(), alarms, None);
         Self { home, logs }
     }
 

@@ -48,14 +48,9 @@ impl NodeLogs {
         };
         loop {
             let found = find();
-            sleep(if found.is_some() {
-                EXIT_WITHIN
-            } else {
-                READ_EVERY
-            })
-            .await;
+            sleep(found.as_ref().map_or(READ_EVERY, |_| EXIT_WITHIN)).await;
             if let Some((node, line)) = found.filter(|it| find().as_ref() == Some(it)) {
-                return BootstrapError::alarm(node, line);
+                return BootstrapError::Alarm { node, line };
             }
         }
     }

@@ -77,13 +77,9 @@ impl Run {
         let Some(lender) = owner.layout.lender() else {
             return Ok(None);
         };
-        let lent = self
-            .request
-            .cancel
-            .run_until_cancelled(lender.lend(may_change));
-        let lent = lent
-            .await
-            .ok_or(BootstrapError::Cancelled("waiting for the cluster"))?;
+        let lending = lender.lend(may_change);
+        let lent = self.request.cancel.run_until_cancelled(lending).await;
+        let lent = lent.ok_or(BootstrapError::Cancelled("waiting for the cluster"))?;
         lent.map(Some).map_err(|source| BootstrapError::Attach {
             attach: owner.attach.to_string(),
             source: AttachError::Failed {
@@ -121,13 +117,10 @@ impl Run {
 impl Owner {
     /// The nodes of `plan` that its lease covers. It allows them what the lease does.
     pub(super) fn kept_part(&self, plan: &mut ClusterPlan) -> Option<Arc<Kept>> {
-        let kept = Kept::new(
-            plan.lease.clone()?,
-            self.layout.nodes.keys(),
-            plan.logs.clone(),
-        );
+        let nodes = self.layout.nodes.keys();
+        let kept = Kept::new(plan.lease.clone()?, nodes, plan.logs.clone());
         if kept.may_change() {
-            for node in kept.nodes() {
+            for node in &kept.nodes {
                 for capability in [Capability::Lifecycle, Capability::Pause, Capability::Logs] {
                     plan.spec.opt_ins.allow(node.clone(), capability);
                 }
@@ -167,11 +160,8 @@ pub(super) fn borrow_like(
 
 /// Removes the opt-ins that name a dependency, which is not in the inventory of `plan`.
 pub(super) fn keep_own_opt_ins(plan: &mut ClusterPlan) {
-    let needed: Vec<NodeName> = plan
-        .dependencies
-        .iter()
-        .flat_map(super::Dependency::nodes)
-        .collect();
+    let dependencies = plan.dependencies.iter();
+    let needed: Vec<NodeName> = dependencies.flat_map(super::Dependency::nodes).collect();
     plan.spec.opt_ins = opt_ins_of(&plan.spec, |name| !needed.contains(name));
 }
 
@@ -198,25 +188,17 @@ impl Application for ProbedByOwner {
     }
 
     fn for_cluster(&self, logs: &Path, access: PortAccess) -> Option<Arc<dyn Application>> {
-        Some(
-            self.owner
-                .clone()
-                .probing(self.app.for_cluster(logs, access)?),
-        )
+        let app = self.app.for_cluster(logs, access)?;
+        Some(self.owner.clone().probing(app))
     }
 
     async fn probe(&self, node: &NodeHandle) -> Result<Probe, DynError> {
-        let Owner {
-            provider,
-            attach,
-            layout,
-        } = &self.owner;
-        let needs_owner = self
-            .app
-            .provisioning()
-            .is_some_and(|it| it.is_probed_by_owner(node));
-        if needs_owner && layout.nodes.contains_key(node.name()) {
-            provider.probe(&attach.cluster, node.name()).await
+        let owner = &self.owner;
+        let name = node.name();
+        let provisioning = self.app.provisioning();
+        let needs_owner = provisioning.is_some_and(|it| it.is_probed_by_owner(node));
+        if needs_owner && owner.layout.nodes.contains_key(name) {
+            owner.provider.probe(&owner.attach.cluster, name).await
         } else {
             self.app.probe(node).await
         }

@@ -123,40 +123,31 @@ impl ClusterPlan {
     }
 
     fn of_dependency(&self, dependency: &Dependency, number: usize) -> Self {
-        let Dependency {
-            name,
-            cluster,
-            app,
-            mut spec,
-            ready_within,
-            kinds,
-            data,
-            faults,
-            dependencies,
-        } = dependency.clone();
+        let mut spec = dependency.spec.clone();
         attached::borrow_like(&self.spec, &mut spec, &dependency.nodes());
-        spec.ready_within = ready_within.unwrap_or(spec.ready_within.max(self.spec.ready_within));
+        let longest = spec.ready_within.max(self.spec.ready_within);
+        spec.ready_within = dependency.ready_within.unwrap_or(longest);
         let id = format!("{}-n{number}", self.id);
-        let folder = self.folder.join("needs").join(name);
+        let folder = self.folder.join("needs").join(&dependency.name);
         let mut plan = Self {
-            name: Some(cluster),
-            kinds,
-            data,
-            dependencies,
+            name: Some(dependency.cluster.clone()),
+            kinds: dependency.kinds.clone(),
+            data: dependency.data.clone(),
+            dependencies: dependency.dependencies.clone(),
             deployer: self.fault_deployer.clone(),
             fault_deployer: self.fault_deployer.clone(),
             timeline: self.timeline.as_ref().map(Timeline::for_dependency),
             lease: self.lease.clone(),
             ledger: self.ledger.clone(),
             progress: self.progress.clone(),
-            ..Self::new(id, spec, app, &folder)
+            ..Self::new(id, spec, Arc::clone(&dependency.app), &folder)
         };
         // The backend with the common network is prepared for all faults already.
         if self.fault_deployer.is_none() {
             let nodes = dependency.nodes();
             plan.operations.clone_from(&self.operations);
             plan.operations.retain(|it| nodes.contains(&it.node));
-            plan.faults = faults;
+            plan.faults.clone_from(&dependency.faults);
             plan.faults.disk_bytes.clone_from(&self.faults.disk_bytes);
             plan.faults
                 .disk_bytes
@@ -286,13 +277,10 @@ impl Run {
         plan: &mut ClusterPlan,
         journal: &Journal,
     ) -> Result<Vec<(String, NodeHandle)>, BootstrapError> {
-        let boots = plan
-            .dependencies
-            .iter()
-            .zip(1..)
-            .map(|(dependency, number)| {
-                Arc::clone(self).boot(plan.of_dependency(dependency, number), journal.clone())
-            });
+        let numbered = plan.dependencies.iter().zip(1..);
+        let boots = numbered.map(|(dependency, number)| {
+            Arc::clone(self).boot(plan.of_dependency(dependency, number), journal.clone())
+        });
         // Each start runs to its end, since a dropped one would leave its folders.
         let results = join_all(boots).await;
         let mut nodes = Vec::new();
@@ -355,40 +343,24 @@ impl OwnedCluster {
         let mut problems = Vec::new();
         for (cluster, _) in self.clusters.iter().rev() {
             if let Err(error) = cluster.release().await {
-                problems.push(format!(
-                    "cannot release all resources: {}",
-                    in_one_line(&error)
-                ));
+                let error = in_one_line(&error);
+                problems.push(format!("cannot release all resources: {error}"));
             }
-            problems.extend(
-                cluster
-                    .tasks()
-                    .panics()
-                    .iter()
-                    .map(|panic| in_one_line(panic)),
-            );
+            let panics = cluster.tasks().panics();
+            problems.extend(panics.iter().map(|panic| in_one_line(panic)));
         }
         if let Some(lease) = &self.lease
             && let Err(error) = lease.end(self.last_in_sequence()).await
         {
-            problems.push(format!(
-                "cannot restore the kept cluster: {}",
-                in_one_line(&*error)
-            ));
+            let error = in_one_line(&*error);
+            problems.push(format!("cannot restore the kept cluster: {error}"));
         }
         problems
     }
 
     fn last_in_sequence(&self) -> u64 {
-        let last = |cluster: &Cluster| {
-            Some(
-                cluster
-                    .app()
-                    .provisioning()?
-                    .sequence()?
-                    .load(Ordering::Relaxed),
-            )
-        };
-        self.all().filter_map(last).max().unwrap_or_default()
+        let apps = self.all().filter_map(|it| it.app().provisioning());
+        let last = apps.filter_map(|it| Some(it.sequence()?.load(Ordering::Relaxed)));
+        last.max().unwrap_or_default()
     }
 }
