@@ -91,13 +91,9 @@ impl ReadinessBarrier<'_> {
     /// Like [`Self::admit`], for one node that has just started.
     pub async fn admit_one(&self, name: &NodeName) -> Result<NodeHandle, BootstrapError> {
         let nodes = [self.inventory.node(name)?];
-        self.admit(
-            &nodes,
-            ReadinessPolicy::AllReady,
-            0,
-            tokio::time::Instant::now(),
-        )
-        .await?;
+        let now = tokio::time::Instant::now();
+        self.admit(&nodes, ReadinessPolicy::AllReady, 0, now)
+            .await?;
         Ok(self.inventory.node(name)?)
     }
 
@@ -234,9 +230,11 @@ impl ReadinessBarrier<'_> {
             if let Some(control) = self.control.filter(|_| state.is_managed && !ready) {
                 log = control.telling_lines(&node).await;
                 let stray = control.stray_listeners(&node).await;
-                let stray: Vec<String> = stray.iter().map(ToString::to_string).collect();
                 if !stray.is_empty() {
-                    seen = format!("{seen}; it listens on {} instead", stray.join(", "));
+                    seen = format!(
+                        "{seen}; it listens on {} instead",
+                        readable::joined(stray, ", ")
+                    );
                 }
                 if let Ok(handle) = self.inventory.node(&node)
                     && let Some(refused) = refused_calls(control, &handle).await
@@ -267,10 +265,8 @@ fn initial_states(nodes: &[NodeHandle]) -> ProbeStates {
         stage: Stage::Silent,
         seen: "nothing yet".to_owned(),
     };
-    nodes
-        .iter()
-        .map(|node| (node.name().clone(), state(node)))
-        .collect()
+    let named = nodes.iter().map(|node| (node.name().clone(), state(node)));
+    named.collect()
 }
 
 fn verdict(policy: ReadinessPolicy, missing: usize, states: &ProbeStates) -> ReadinessVerdict {

@@ -41,15 +41,10 @@ pub struct UnknownField {
 
 impl fmt::Display for UnknownField {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names: Vec<&str> = self.nodes.iter().map(NodeName::as_str).collect();
-        write!(
-            f,
-            "{} is unknown on {} and {:?} on {}",
-            self.field,
-            names.join(", "),
-            self.value,
-            self.reported_by
-        )
+        let Self { field, value, .. } = self;
+        let nodes = readable::joined(&self.nodes, ", ");
+        let other = &self.reported_by;
+        write!(f, "{field} is unknown on {nodes} and {value:?} on {other}")
     }
 }
 
@@ -78,29 +73,23 @@ pub(crate) fn incompatibilities(nodes: &[NodeHandle]) -> Vec<Incompatibility> {
 
 /// The fields that some running nodes report and others do not.
 pub(crate) fn unknown_fields(nodes: &[NodeHandle]) -> Vec<UnknownField> {
-    let running: Vec<NodeHandle> = nodes
-        .iter()
-        .filter(|node| node.state == NodeState::Running)
-        .cloned()
-        .collect();
+    let mut running = nodes.to_vec();
+    running.retain(|node| node.state == NodeState::Running);
     let nothing = NetworkIdentity::default();
-    let fields = nothing.fields();
-    let unknown = fields
-        .into_iter()
-        .enumerate()
-        .filter_map(|(index, (field, _))| {
-            let (reported_by, value) = first_to_report(&running, index)?;
-            let silent = running
-                .iter()
-                .filter(|node| node.network.fields()[index].1.is_none());
-            let nodes: Vec<NodeName> = silent.map(|node| node.name().clone()).collect();
-            (!nodes.is_empty()).then(|| UnknownField {
-                field,
-                nodes,
-                reported_by: reported_by.name().clone(),
-                value: value.to_owned(),
-            })
-        });
+    let fields = nothing.fields().into_iter().enumerate();
+    let unknown = fields.filter_map(|(index, (field, _))| {
+        let (reported_by, value) = first_to_report(&running, index)?;
+        let silent = running
+            .iter()
+            .filter(|node| node.network.fields()[index].1.is_none());
+        let nodes: Vec<NodeName> = silent.map(|node| node.name().clone()).collect();
+        (!nodes.is_empty()).then(|| UnknownField {
+            field,
+            nodes,
+            reported_by: reported_by.name().clone(),
+            value: value.to_owned(),
+        })
+    });
     unknown.collect()
 }
 

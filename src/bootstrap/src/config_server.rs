@@ -122,8 +122,10 @@ impl ConfigServer {
 
 impl ServedNodes {
     fn files_of(&self, node: &str) -> Vec<ArtifactFile> {
-        let files = self.0.lock().get(node).map(|it| it.files.clone());
-        files.unwrap_or_default()
+        self.0
+            .lock()
+            .get(node)
+            .map_or_default(|it| it.files.clone())
     }
 }
 

@@ -417,10 +417,8 @@ pub trait NodeControl: NodeOperations {
 
     /// The lines that may tell why a node is not ready.
     async fn telling_lines(&self, node: &NodeName) -> Option<LogTail> {
-        Some(explained(
-            self.log_tail(node, SEARCHED_MAX).await.ok()?,
-            &[],
-        ))
+        let tail = self.log_tail(node, SEARCHED_MAX).await.ok()?;
+        Some(explained(tail, &[]))
     }
 
     /// Stops all nodes, removes all files of the cluster, and removes it from the ledger. May be called again.

@@ -95,21 +95,16 @@ async fn query_provider(
     provider: &dyn AttachProvider,
 ) -> Result<Discovery, BootstrapError> {
     let found = timeout(DISCOVER_WITHIN, provider.discover(&attach.cluster)).await;
+    let name = provider.name();
     let late = |_| AttachError::Failed {
         cluster: attach.cluster.clone(),
-        source: format!(
-            "{} did not answer within {DISCOVER_WITHIN:?}",
-            provider.name()
-        )
-        .into(),
+        source: format!("{name} did not answer within {DISCOVER_WITHIN:?}").into(),
     };
-    found
-        .map_err(late)
-        .flatten()
-        .map_err(|source| BootstrapError::Attach {
-            attach: attach.to_string(),
-            source,
-        })
+    let found = found.map_err(late).flatten();
+    found.map_err(|source| BootstrapError::Attach {
+        attach: attach.to_string(),
+        source,
+    })
 }
 
 /// Rejects a cluster without nodes or with too few nodes for the policy.

@@ -130,7 +130,7 @@ pub enum BootstrapError {
         listener: ForeignListener,
     },
     /// Too few nodes became ready.
-    #[error("not ready within {within:?} ({policy}):{}", Lines(nodes))]
+    #[error("not ready within {within:?} ({policy}):{}", lines(nodes, "\n"))]
     NotReady {
         /// The policy.
         policy: ReadinessPolicy,
@@ -140,7 +140,7 @@ pub enum BootstrapError {
         nodes: Vec<NodeReadiness>,
     },
     /// The policy cannot be met by waiting.
-    #[error("{policy} cannot be met with {}:{}", count(nodes.len()), Lines(nodes))]
+    #[error("{policy} cannot be met with {}:{}", count(nodes.len()), lines(nodes, "\n"))]
     NeverReady {
         /// The policy.
         policy: ReadinessPolicy,
@@ -312,11 +312,6 @@ impl BootstrapError {
         Self::Probe { node, source }
     }
 
-    /// The error of a start during which `node` has logged the alarm `line`.
-    pub fn alarm(node: NodeName, line: String) -> Self {
-        Self::Alarm { node, line }
-    }
-
     /// The error of the dependency `name` of `app`.
     pub fn dependency(app: &str, name: &str, source: impl Into<DynError>) -> Self {
         Self::Dependency {
@@ -339,15 +334,11 @@ impl From<InventoryError> for BootstrapError {
 fn count(nodes: usize) -> String {
     match nodes {
         0 => "no nodes".to_owned(),
-        1 => "1 node".to_owned(),
-        n => format!("{n} nodes"),
+        _ => readable::counted(nodes, "node"),
     }
 }
 
-struct Lines<'a>(&'a [NodeReadiness]);
-
-impl fmt::Display for Lines<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|node| write!(f, "\n{node}"))
-    }
+/// Each item after a `start`, which begins with a line break.
+pub(crate) fn lines(items: &[impl fmt::Display], start: &str) -> String {
+    readable::joined(items.iter().map(|item| format!("{start}{item}")), "")
 }

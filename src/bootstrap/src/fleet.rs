@@ -16,7 +16,7 @@ use std::{
 
 use cfgsync_core::RegistrationStore;
 use futures::{StreamExt, TryStreamExt, stream};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tracing::warn;
 use trellis_domain::{
     Capability, CapabilitySet, ManagedNode, NodeHandle, NodeInventory, NodeName, NodeSighting,
@@ -25,7 +25,7 @@ use trellis_domain::{
 
 use crate::{
     Application, ArtifactFile, BootstrapError, ClusterRequest, Deployer, InitOutputs, Instance,
-    NodeAction, NodeCommand, NodeControl, NodePlan, PeerPlan, Placement, ProviderError, SERVERLESS,
+    NodeAction, NodeCommand, NodeControl, NodePlan, Placement, ProviderError, SERVERLESS,
     backend::write_public,
     config_server::ConfigServer,
     node_files::{NodeFiles, NodeRecord},
@@ -46,13 +46,13 @@ pub struct Fleet {
     network: String,
     index_offset: u64,
     /// Whether nodes get their configuration and command from the harness; otherwise the backend has its own.
-    configures: bool,
+    pub(crate) configures: bool,
     /// Whether the backend prefers the image of an application to its program.
     uses_images: bool,
     /// The time limit of a command of the initialisation or the setup.
     init_within: Duration,
     registry: RegistrationStore<NodeRecord>,
-    node_files: NodeFiles,
+    pub(crate) node_files: NodeFiles,
     /// Set if its application uses cfgsync.
     config_server: OnceLock<ConfigServer>,
     /// The folder with the logs of all nodes.
@@ -127,11 +127,6 @@ impl Fleet {
         &self.control
     }
 
-    /// Whether its nodes get their configuration, with their peers, from the harness.
-    pub(crate) fn configures(&self) -> bool {
-        self.configures
-    }
-
     /// The time after which a stopped node is killed, if its application sets one.
     pub fn stop_grace(&self, node: &NodeName) -> Option<Duration> {
         self.profile(node).shutdown.map(|shutdown| shutdown.grace)
@@ -146,11 +141,6 @@ impl Fleet {
     pub(crate) fn join_network(&mut self, network: Option<String>, index_offset: u64) {
         self.network = network.unwrap_or_else(|| self.network.clone());
         self.index_offset = index_offset;
-    }
-
-    /// Sets the borrowed peers of all managed nodes.
-    pub(crate) fn set_borrowed_peers(&self, peers: Vec<PeerPlan>) {
-        self.node_files.set_borrowed_peers(peers);
     }
 
     /// Lets nodes with a network of their own reach the borrowed ones among `nodes`.
@@ -196,7 +186,7 @@ impl Fleet {
         placement: Placement,
         founding: bool,
     ) -> Result<NodeSighting, BootstrapError> {
-        let _change = self.change();
+        let _change = self.changes.lock();
         let indices = self.registry.nodes();
         let last = indices.values().map(|node| node.plan.index).max();
         drop(indices);
@@ -233,7 +223,7 @@ impl Fleet {
     ) -> Result<NodeSighting, BootstrapError> {
         let ports = self.profile(node).ports;
         let placement = self.control.replace_ports(node, &ports).await?;
-        let _change = self.change();
+        let _change = self.changes.lock();
         let mut record = self.record(node)?;
         record.plan.ports = placement.ports;
         let sighting = self.sighting(&record.plan)?;
@@ -281,11 +271,12 @@ impl Fleet {
             .filter(|_| !is_serverless)
             .chain(&command.args);
         let line = shlex::try_join(words.map(String::as_str));
+        let line = line.into_iter().filter(|it| !it.is_empty());
         self.commands
             .lock()
             .entry(node.clone())
             .or_default()
-            .extend(line.into_iter().filter(|it| !it.is_empty()));
+            .extend(line);
         self.note_program_files(node, &command);
         // Python buffers output that does not go to a terminal, so its lines would be missing in the log.
         let unbuffered = command.env.entry("PYTHONUNBUFFERED".to_owned());
@@ -301,8 +292,7 @@ impl Fleet {
         if self.is_local() {
             files.extend(
                 self.provisioning()
-                    .iter()
-                    .flat_map(|it| it.program_files(node)),
+                    .map_or_default(|it| it.program_files(node)),
             );
             known.remove(node);
         }
@@ -315,11 +305,8 @@ impl Fleet {
     /// Notes that `node` is ready. A file that has changed during its start is its own output, such as a log.
     #[doc(hidden)]
     pub fn note_ready(&self, node: &NodeName) {
-        if let Some(files) = self
-            .program_files
-            .lock()
-            .get_mut(node)
-            .filter(|_| self.is_local())
+        if self.is_local()
+            && let Some(files) = self.program_files.lock().get_mut(node)
         {
             files.note_outputs();
         }
@@ -392,7 +379,7 @@ impl Fleet {
         node: &NodeName,
         overrides: &BTreeMap<String, String>,
     ) -> Result<Vec<ArtifactFile>, BootstrapError> {
-        let _change = self.change();
+        let _change = self.changes.lock();
         let mut record = self.record(node)?;
         record.spec.overrides.extend(overrides.clone());
         let written = self.data_files(node)?;
@@ -407,7 +394,7 @@ impl Fleet {
     /// The application or the backend failed.
     pub async fn reconnect(&self, node: &ManagedNode) -> Result<(), BootstrapError> {
         {
-            let _change = self.change();
+            let _change = self.changes.lock();
             let mut record = self.record(&node.name)?;
             if record.spec.connected_to == node.connected_to {
                 return Ok(());
@@ -424,11 +411,8 @@ impl Fleet {
         let owned: Vec<OwnedNode> = inventory.nodes().flat_map(OwnedNode::try_from).collect();
         for node in owned {
             let target = target.join(node.name().as_str());
-            let commands = self
-                .commands
-                .lock()
-                .get(node.name())
-                .map(|it| it.join("\n\n") + "\n");
+            let commands = self.commands.lock().get(node.name()).cloned();
+            let commands = commands.map(|it| it.join("\n\n") + "\n");
             if let Some(commands) = commands
                 && let Err(error) =
                     std::fs::write(target.join("command.txt"), &*readable::masked(&commands))
@@ -469,16 +453,10 @@ impl Fleet {
 
     fn record(&self, node: &NodeName) -> Result<NodeRecord, UnknownNode> {
         let nodes = self.registry.nodes();
-        nodes
-            .get(node.as_str())
-            .cloned()
-            .ok_or_else(|| UnknownNode {
-                name: node.to_string(),
-                known: nodes.values().map(|node| node.plan.name.clone()).collect(),
-            })
-    }
-
-    fn change(&self) -> MutexGuard<'_, ()> {
-        self.changes.lock()
+        let found = nodes.get(node.as_str()).cloned();
+        found.ok_or_else(|| UnknownNode {
+            name: node.to_string(),
+            known: nodes.values().map(|node| node.plan.name.clone()).collect(),
+        })
     }
 }

@@ -110,10 +110,8 @@ impl RunLedger {
     /// See [`RunLedger::open`].
     pub fn open_sibling(&self, run: RunId) -> Result<Self, LedgerError> {
         let runs = self.path.parent().and_then(Path::parent);
-        Self::open(
-            runs.expect("a ledger is in a folder of the state folder"),
-            run,
-        )
+        let state = runs.expect("a ledger is in a folder of the state folder");
+        Self::open(state, run)
     }
 
     /// The id of the run, which labels all its resources.
@@ -212,10 +210,8 @@ pub fn known_runs(state: &Path) -> Result<KnownRuns, LedgerError> {
     let mut known = KnownRuns::default();
     for entry in entries {
         let path = entry.map_err(fail)?.path();
-        let name = path
-            .file_name()
-            .and_then(|name| name.to_str())
-            .unwrap_or_default();
+        let name = path.file_name().and_then(|name| name.to_str());
+        let name = name.unwrap_or_default();
         let Some(run) = name.strip_suffix(".jsonl").and_then(|run| run.parse().ok()) else {
             if name.ends_with(UNNAMED) {
                 remove_unnamed(&path);
@@ -290,11 +286,8 @@ fn read(path: &Path) -> Result<Vec<Resource>, LedgerError> {
     for line in BufReader::new(File::open(path).map_err(fail)?).lines() {
         let line = line.map_err(fail)?;
         match serde_json::from_str(&line) {
-            Ok(Entry::Owned(resource)) => {
-                if !left.contains(&resource) {
-                    left.push(resource);
-                }
-            }
+            Ok(Entry::Owned(resource)) if left.contains(&resource) => {}
+            Ok(Entry::Owned(resource)) => left.push(resource),
             Ok(Entry::Removed(resource)) => left.retain(|other| *other != resource),
             Err(error) if error.is_eof() || version::is_known_marker(&line) => {}
             Err(error) => return Err(fail(error.into())),

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use cfgsync_core::{ArtifactFile, Deployment, Nodes};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use trellis_domain::{ManagedNode, NodeName};
 
 use crate::{
@@ -31,7 +31,7 @@ pub(crate) struct NodeFiles {
     pub(crate) app: Arc<dyn Application>,
     pub(crate) provisioning: Option<Arc<dyn Provisioning>>,
     /// Borrowed peers, which do not register.
-    borrowed_peers: Mutex<Vec<PeerPlan>>,
+    pub(crate) borrowed_peers: Mutex<Vec<PeerPlan>>,
 }
 
 impl NodeFiles {
@@ -43,15 +43,6 @@ impl NodeFiles {
         }
     }
 
-    /// Sets the borrowed peers of all nodes.
-    pub(crate) fn set_borrowed_peers(&self, peers: Vec<PeerPlan>) {
-        *self.borrowed_peers() = peers;
-    }
-
-    fn borrowed_peers(&self) -> MutexGuard<'_, Vec<PeerPlan>> {
-        self.borrowed_peers.lock()
-    }
-
     /// The peers of a node. Managed peers are those that the scenario names, or all founding nodes for a founding node, or all nodes for one that joins later. Removed ones are left out, and borrowed peers are always included.
     pub(crate) fn peers(&self, node: &NodeRecord, nodes: &Nodes<NodeRecord>) -> Vec<PeerPlan> {
         let others = nodes
@@ -61,7 +52,7 @@ impl NodeFiles {
             None => other.plan.founding || !node.plan.founding,
             Some(names) => names.contains(&other.plan.name),
         });
-        let borrowed = self.borrowed_peers().clone();
+        let borrowed = self.borrowed_peers.lock().clone();
         seeds(peers.map(|peer| peer.plan.as_peer()), borrowed)
     }
 
@@ -82,15 +73,15 @@ impl NodeFiles {
         let mut overrides = node.spec.overrides.clone();
         if let Some(provisioning) = &self.provisioning {
             let taken = provisioning.take_values(&node.plan.name, &mut overrides);
-            taken.map_err(|source| self.failure(node, source))?;
+            taken.map_err(|source| self.failure(&node.plan.name, source))?;
         }
         Ok(overrides)
     }
 
-    fn failure(&self, node: &NodeRecord, source: DynError) -> BootstrapError {
+    pub(crate) fn failure(&self, node: &NodeName, source: DynError) -> BootstrapError {
         BootstrapError::Artifacts {
             app: self.app.name().to_string(),
-            node: node.plan.name.clone(),
+            node: node.clone(),
             source,
         }
     }
@@ -129,7 +120,7 @@ impl Deployment for NodeFiles {
         let peers = self.peers(node, nodes);
         let overrides = self.set_values(node)?;
         let files = self.app.artifacts(&node.plan, &peers);
-        let mut files = files.map_err(|source| self.failure(node, source))?;
+        let mut files = files.map_err(|source| self.failure(name, source))?;
         for migrated in &node.migrated {
             if let Some(file) = files.iter_mut().find(|it| it.path == migrated.path) {
                 file.content.clone_from(&migrated.content);

@@ -264,7 +264,7 @@ impl Attempt<'_> {
         preflight::check_operations(&inventory, &self.request.planned, &spec.opt_ins)?;
         let nodes: Vec<NodeHandle> = inventory.nodes().cloned().collect();
         check_compatible(&nodes)?;
-        if self.fleet.as_ref().is_some_and(|fleet| fleet.configures()) {
+        if self.fleet.as_ref().is_some_and(|fleet| fleet.configures) {
             preflight::check_reachable(&nodes)?;
         }
         Ok(inventory)
@@ -282,7 +282,8 @@ impl Attempt<'_> {
             return Ok(since);
         };
         let nodes: Vec<NodeHandle> = inventory.snapshot().nodes().cloned().collect();
-        fleet.set_borrowed_peers(borrowed_peers(&nodes, &self.request.app.ports()));
+        let peers = borrowed_peers(&nodes, &self.request.app.ports());
+        *fleet.node_files.borrowed_peers.lock() = peers;
         fleet.reach_borrowed(&nodes).await?;
         let known: Vec<NodeName> = nodes.iter().map(|node| node.name().clone()).collect();
         let managed = fleet.with_start_order(self.request.spec.sources.managed());

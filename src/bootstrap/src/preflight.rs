@@ -42,21 +42,15 @@ pub(crate) fn check_operations(
             })
         })
         .collect();
-    if refusals.is_empty() {
-        Ok(())
-    } else {
-        Err(ValidationError::Refused(refusals))
-    }
+    refusals
+        .is_empty()
+        .ok_or(ValidationError::Refused(refusals))
 }
 
 /// Checks that all nodes are compatible.
 pub(crate) fn check_compatible(nodes: &[NodeHandle]) -> Result<(), ValidationError> {
     let found = incompatibilities(nodes);
-    if found.is_empty() {
-        Ok(())
-    } else {
-        Err(ValidationError::Incompatible(found))
-    }
+    found.is_empty().ok_or(ValidationError::Incompatible(found))
 }
 
 /// Checks that managed nodes can reach the borrowed ones, which may only listen on loopback addresses.

@@ -122,10 +122,7 @@ impl ProviderError {
 
     /// Fails if a cleanup has `left` resources.
     pub fn check_nothing_left(left: Vec<String>) -> Result<(), Self> {
-        if left.is_empty() {
-            return Ok(());
-        }
-        Err(Self::LeftBehind { left })
+        left.is_empty().ok_or(Self::LeftBehind { left })
     }
 }
 

@@ -30,14 +30,11 @@ pub struct NodeReadiness {
 
 impl fmt::Display for NodeReadiness {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let ready = if self.ready { "ready" } else { "not ready" };
-        write!(f, "  {}: {ready}", self.node)?;
-        if !self.ready {
-            write!(f, "; last seen: {}", self.seen)?;
+        if self.ready {
+            write!(f, "  {}: ready", self.node)?;
+        } else {
+            write!(f, "  {}: not ready; last seen: {}", self.node, self.seen)?;
         }
-        match &self.log {
-            Some(log) => write!(f, "\n{log}"),
-            None => Ok(()),
-        }
+        self.log.iter().try_for_each(|log| write!(f, "\n{log}"))
     }
 }

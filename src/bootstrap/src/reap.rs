@@ -32,8 +32,7 @@ impl fmt::Display for ReapReport {
         }
         let ended = self.ended.iter().map(|what| format!("ended {what}"));
         let removed = self.removed.iter().map(|what| format!("removed {what}"));
-        let all: Vec<String> = ended.chain(removed).collect();
-        f.write_str(&all.join("\n"))
+        f.write_str(&readable::joined(ended.chain(removed), "\n"))
     }
 }
 

@@ -5,7 +5,7 @@ use std::fmt;
 use thiserror::Error;
 use trellis_domain::{NodeName, Refusal};
 
-use crate::{Incompatibility, UnknownField};
+use crate::{Incompatibility, UnknownField, error::lines};
 
 /// A rejected operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,13 +20,13 @@ pub struct PlannedRefusal {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ValidationError {
     /// Operations that are not allowed or not supported.
-    #[error("{} be carried out:{}", steps(.0), Lines(.0))]
+    #[error("{} be carried out:{}", steps(.0), lines(.0, "\n  "))]
     Refused(Vec<PlannedRefusal>),
     /// Nodes on different networks.
-    #[error("the nodes are incompatible:{}", Lines(.0))]
+    #[error("the nodes are incompatible:{}", lines(.0, "\n  "))]
     Incompatible(Vec<Incompatibility>),
     /// Unknown network identities in a scenario that does not allow them.
-    #[error("some nodes do not report their whole network identity, which this scenario requires:{}", Lines(.0))]
+    #[error("some nodes do not report their whole network identity, which this scenario requires:{}", lines(.0, "\n  "))]
     Unknown(Vec<UnknownField>),
     /// A managed node in a container or pod, which has its own loopback addresses.
     #[error(
@@ -46,14 +46,6 @@ fn steps(refusals: &[PlannedRefusal]) -> String {
     match refusals.len() {
         1 => "a step cannot".to_owned(),
         n => format!("{n} steps cannot"),
-    }
-}
-
-struct Lines<'a, T>(&'a [T]);
-
-impl<T: fmt::Display> fmt::Display for Lines<'_, T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().try_for_each(|item| write!(f, "\n  {item}"))
     }
 }
 

@@ -152,11 +152,7 @@ pub fn host_name(node: &NodeName) -> String {
 
 /// The ports of a node that has its own address, which is `host` for other nodes.
 pub fn container_ports(host: &str, ports: &[PortSpec]) -> BTreeMap<EndpointName, NodePort> {
-    let is_free = |number: &u16| {
-        ports
-            .iter()
-            .all(|spec| spec.container_port != Some(*number))
-    };
+    let is_free = |number: &u16| ports.iter().all(|it| it.container_port != Some(*number));
     let numbered = ports.iter().zip((PORTS_FROM..).filter(is_free));
     let port = |(spec, number): (&PortSpec, u16)| {
         let port = spec.container_port.unwrap_or(number);

@@ -94,6 +94,17 @@ impl ContainerControl {
         self.nodes.operate(permit, work).await
     }
 
+    async fn signal(&self, permit: &Permit, signal: Signal) -> Result<(), ProviderError> {
+        let send = |node: Arc<Node>, _| async move {
+            node.run().check_launched()?;
+            // A pause would also stop the program that reads files in the container.
+            let sending = node.backend.process().send(signal);
+            let is_sent = node.logs.files.between_reads(sending).await?;
+            is_sent.ok_or_else(|| "it is not running".into())
+        };
+        self.nodes.operate(permit, send).await
+    }
+
     fn new_node(&self, name: &NodeName, ports: &[PortSpec]) -> Result<Node, DynError> {
         let backend = self.cluster.node(name, ports)?;
         for node in self.nodes.all() {
@@ -143,19 +154,6 @@ impl Node {
         Ok(instance)
     }
 
-    async fn signal(self: Arc<Self>, signal: Signal) -> Result<(), DynError> {
-        self.run().check_launched()?;
-        // A pause would also stop the program that reads files in the container.
-        let sent = self
-            .logs
-            .files
-            .between_reads(self.backend.process().send(signal));
-        if !sent.await? {
-            return Err("it is not running".into());
-        }
-        Ok(())
-    }
-
     async fn end(self: Arc<Self>) -> Result<(), DynError> {
         self.run().end(self.backend.process()).await
     }
@@ -164,9 +162,8 @@ impl Node {
 #[async_trait]
 impl NodeOperations for ContainerControl {
     async fn start(&self, permit: &Permit) -> Result<Instance, ProviderError> {
-        self.nodes
-            .operate(permit, |node, lock| node.start(false, lock))
-            .await
+        let start = |node: Arc<Node>, lock| node.start(false, lock);
+        self.nodes.operate(permit, start).await
     }
 
     async fn stop(&self, permit: &Permit, grace: Duration) -> Result<StopReport, ProviderError> {
@@ -197,15 +194,11 @@ impl NodeOperations for ContainerControl {
     }
 
     async fn pause(&self, permit: &Permit) -> Result<(), ProviderError> {
-        self.nodes
-            .operate(permit, |node, _| node.signal(Signal::Pause))
-            .await
+        self.signal(permit, Signal::Pause).await
     }
 
     async fn resume(&self, permit: &Permit) -> Result<(), ProviderError> {
-        self.nodes
-            .operate(permit, |node, _| node.signal(Signal::Resume))
-            .await
+        self.signal(permit, Signal::Resume).await
     }
 
     async fn save_data(&self, permit: &Permit, label: &str) -> Result<(), ProviderError> {

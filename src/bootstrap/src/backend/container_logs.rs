@@ -14,7 +14,7 @@ const DOWNLOADED_WITHIN: Duration = Duration::from_secs(30);
 
 pub(crate) struct ContainerLogs {
     pub(crate) files: LogFiles,
-    source: ContainerFiles,
+    node: Arc<dyn ContainerNode>,
 }
 
 impl ContainerLogs {
@@ -22,59 +22,55 @@ impl ContainerLogs {
         let log = node.process().run().log().path().to_owned();
         Self {
             files: LogFiles::new(log, Selection::default()),
-            source: ContainerFiles { node },
+            node,
         }
     }
 
     pub(crate) async fn follow(&self) {
-        self.files.follow(&self.source).await;
+        self.files.follow(self).await;
     }
 
     pub(crate) async fn read(&self) {
-        self.files.read(&self.source).await;
+        self.files.read(self).await;
     }
 
     /// Completes the files of an ended node, before its container or its data is replaced.
     pub(crate) async fn finish(&self) {
-        self.files.finish(&self.source).await;
+        self.files.finish(self).await;
     }
 
     pub(crate) async fn before_start(&self) {
-        self.files.skip_existing(&self.source).await;
+        self.files.skip_existing(self).await;
     }
 
     pub(crate) async fn before_stop(&self) {
-        if self.source.node.is_ephemeral() {
+        if self.node.is_ephemeral() {
             self.read().await;
         }
     }
 
     /// Freezes a pod while it is read, so that it neither logs more nor gains time to save its data.
     pub(crate) async fn before_kill(&self) {
-        let node = &self.source.node;
+        let node = &self.node;
         if node.is_ephemeral() && self.files.has_names().await && node.pending(0).await.is_none() {
             let paused = self.files.between_reads(node.process().send(Signal::Pause));
             if matches!(paused.await, Ok(true)) {
-                self.files.finish(&self.source).await;
+                self.files.finish(self).await;
             }
         }
     }
 
     /// Call before the cluster ends. The lines that a pod loses with that end are not part of the scenario.
     pub(crate) async fn before_teardown(&self) {
-        if self.source.node.is_ephemeral() {
+        if self.node.is_ephemeral() {
             self.files.close().await;
         }
     }
 }
 
-/// The files of a container or pod, which arrive as a tar archive.
-struct ContainerFiles {
-    node: Arc<dyn ContainerNode>,
-}
-
+/// The files of a container or pod arrive as a tar archive.
 #[async_trait]
-impl FileSource for ContainerFiles {
+impl FileSource for ContainerLogs {
     async fn find(&self, search: Search, selection: Arc<Selection>) -> io::Result<Vec<FoundFile>> {
         let mut archive = tokio::fs::File::from_std(tempfile::tempfile()?);
         let root = search.root();

@@ -234,12 +234,10 @@ impl NodeRun {
         let mut report = None;
         if request.is_none() {
             debug!(node = %self.node, status = %end.status, "a node ended by itself");
+            let log = self.log_tail(SEARCHED_MAX).await.unwrap_or_default();
             report = Some(ExitReport {
                 status: end.status.clone(),
-                log: node_log::explained(
-                    self.log_tail(SEARCHED_MAX).await.unwrap_or_default(),
-                    &[],
-                ),
+                log: node_log::explained(log, &[]),
                 taken_port: None,
             });
         }

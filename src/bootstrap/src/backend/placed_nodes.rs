@@ -64,12 +64,8 @@ impl<N> PlacedNodes<N> {
 
     /// All nodes, in the order of their names.
     pub fn all(&self) -> Vec<Arc<N>> {
-        self.0
-            .lock()
-            .by_name
-            .values()
-            .map(|(node, _)| node.clone())
-            .collect()
+        let nodes = &self.0.lock().by_name;
+        nodes.values().map(|(node, _)| node.clone()).collect()
     }
 
     /// The node `name`, also while operations run and after the cluster was closed.

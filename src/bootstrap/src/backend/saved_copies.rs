@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
+use readable::joined;
 use trellis_domain::NodeName;
 
 use crate::ProviderError;
@@ -33,14 +34,13 @@ impl<C: Clone> SavedCopies<C> {
         let all = self.0.lock();
         let found = all.get(label).and_then(|nodes| nodes.get(source));
         found.cloned().ok_or_else(|| {
-            let saved = all.iter().map(|(label, nodes)| {
-                let nodes: Vec<&str> = nodes.keys().map(NodeName::as_str).collect();
-                format!("{label:?} of {}", nodes.join(", "))
-            });
+            let saved = all.iter();
+            let saved =
+                saved.map(|(label, nodes)| format!("{label:?} of {}", joined(nodes.keys(), ", ")));
             let known = if all.is_empty() {
                 "nothing was saved yet".to_owned()
             } else {
-                format!("saved copies: {}", saved.collect::<Vec<_>>().join("; "))
+                format!("saved copies: {}", joined(saved, "; "))
             };
             ProviderError::UnknownCopy {
                 source_node: source.clone(),

@@ -33,11 +33,8 @@ impl Fleet {
         if let Some(network) = self.control.network() {
             let named = ports.into_iter().filter_map(|port| {
                 let number = placement.ports.get(&port.endpoint)?.address.port;
-                Some(NamedPort::new(
-                    port.endpoint,
-                    number,
-                    port.transport == Transport::Udp,
-                ))
+                let is_udp = port.transport == Transport::Udp;
+                Some(NamedPort::new(port.endpoint, number, is_udp))
             });
             let named = named.collect();
             network.name_ports(node, named).await?;

@@ -25,13 +25,12 @@ impl Fleet {
     /// An unknown kind, one with other ports, or files that cannot be made.
     pub fn check_kind(&self, node: &NodeName, kind: &KindName) -> Result<(), BootstrapError> {
         self.check_configures(node)?;
-        let _change = self.change();
+        let _change = self.changes.lock();
         let (record, before) = (self.record(node)?, self.profile(node));
         self.assign_kind(node, kind)?;
         let ports = self.profile(node).ports;
-        let files = self
-            .registry
-            .files(&self.node_files, &self.after_upgrade(&record));
+        let upgraded = self.after_upgrade(&record);
+        let files = self.registry.files(&self.node_files, &upgraded);
         if let Some(provisioning) = self.provisioning() {
             let restored = provisioning.set_kind(node, before.kind.as_ref());
             restored.expect("the node had this kind");
@@ -111,10 +110,8 @@ impl Fleet {
         // The migration reads a file with the overrides. Applying them again would hide that it has lost one.
         if config.is_some_and(|it| self.profile(node).migrated_files.contains(&it)) {
             let of_file = self.node_files.set_values(&record).unwrap_or_default();
-            record
-                .spec
-                .overrides
-                .retain(|path, _| !of_file.contains_key(path));
+            let overrides = &mut record.spec.overrides;
+            overrides.retain(|path, _| !of_file.contains_key(path));
         }
         record
     }
@@ -227,11 +224,7 @@ impl Fleet {
             return Ok(Vec::new());
         };
         let files = provisioning.data_files(&self.record(node)?.plan);
-        files.map_err(|source| BootstrapError::Artifacts {
-            app: self.app().name().to_string(),
-            node: node.clone(),
-            source,
-        })
+        files.map_err(|source| self.node_files.failure(node, source))
     }
 }
 

@@ -50,11 +50,8 @@ impl Fleet {
             self.announce(node, inventory, opt_ins).await?;
             self.update(node, |record| record.is_removed = false);
         }
-        if let Some(files) = self
-            .program_files
-            .lock()
-            .get_mut(node)
-            .filter(|_| self.is_local())
+        if self.is_local()
+            && let Some(files) = self.program_files.lock().get_mut(node)
         {
             files.renew();
         }
@@ -94,7 +91,7 @@ impl Fleet {
 
     /// Does nothing for a borrowed node.
     pub(super) fn update(&self, node: &NodeName, change: impl FnOnce(&mut NodeRecord)) {
-        let _change = self.change();
+        let _change = self.changes.lock();
         if let Ok(mut record) = self.record(node) {
             change(&mut record);
             self.register(record);

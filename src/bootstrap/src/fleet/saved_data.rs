@@ -57,15 +57,13 @@ impl Fleet {
 
     /// Records that `node` has saved its own data as `label`, in place of any imported data.
     pub fn saved(&self, label: &str, node: &NodeName) {
-        self.imported
-            .lock()
-            .remove(&(label.to_owned(), node.clone()));
+        let key = (label.to_owned(), node.clone());
+        self.imported.lock().remove(&key);
     }
 
     /// The outputs of the initialisation of `node`.
     pub fn outputs(&self, node: &NodeName) -> InitOutputs {
-        let outputs = self.provisioning().map(|it| it.outputs(node));
-        outputs.unwrap_or_default()
+        self.provisioning().map_or_default(|it| it.outputs(node))
     }
 
     /// Takes the place of the initialisation, for a node that begins with the data that `source` saved as `label`.
@@ -73,11 +71,8 @@ impl Fleet {
         let Some(provisioning) = self.provisioning() else {
             return;
         };
-        match self
-            .imported
-            .lock()
-            .get(&(label.to_owned(), source.clone()))
-        {
+        let key = (label.to_owned(), source.clone());
+        match self.imported.lock().get(&key) {
             Some(outputs) => provisioning.inherit_outputs(node, outputs),
             None => provisioning.inherit(node, source),
         }
