@@ -12,15 +12,12 @@ use trellis_domain::{NodeName, RunId};
 use trellis_macros::async_trait;
 
 use crate::{
-    DockerConfig,
+    DockerDeployer,
     engine::{self, PROJECT, labels, unusable},
     export,
-    helper::Helpers,
-    image::Images,
     node::{Cluster, Node, network_of},
     proxy::Proxies,
     removal::Removal,
-    supervisors::Supervisors,
 };
 
 /// The resources of one cluster.
@@ -34,25 +31,22 @@ impl DockerCluster {
     pub(crate) async fn open(
         request: ClusterRequest,
         docker: Docker,
-        images: Arc<Images>,
-        config: DockerConfig,
-        helpers: Option<Helpers>,
-        supervisors: Option<Supervisors>,
+        deployer: &DockerDeployer,
     ) -> Result<Self, ProviderError> {
         let project = engine::project(&request.network);
         let entry = engine::record(&request.ledger, &project)?;
         let cluster = Cluster {
             docker,
-            images,
-            config,
-            run: request.ledger.run().clone(),
+            images: deployer.images.clone(),
+            config: deployer.config.clone(),
+            labels: labels(entry.run(), &project),
             project,
             logs: request.logs,
             copies: SavedCopies::default(),
             created: Mutex::default(),
             reaches: request.reaches,
-            helpers,
-            supervisors,
+            helpers: deployer.helpers.clone(),
+            supervisors: deployer.supervisors.clone(),
             filling: Mutex::default(),
             proxies: Proxies::read(),
             hosts: Mutex::default(),
@@ -62,7 +56,9 @@ impl DockerCluster {
             entry,
         };
         let cluster = &opened.cluster;
-        if let Err(error) = create_network(&cluster.docker, &cluster.run, &cluster.project).await {
+        if let Err(error) =
+            create_network(&cluster.docker, opened.entry.run(), &cluster.project).await
+        {
             // The first error is the relevant one.
             opened.remove().await;
             return Err(error);

@@ -16,7 +16,7 @@ use std::{
 use bollard::{
     Docker,
     models::{ContainerInspectResponse, ContainerState, ContainerStateStatusEnum as Status},
-    query_parameters::{KillContainerOptions, LogsOptions, WaitContainerOptions},
+    query_parameters::{KillContainerOptions, LogsOptions},
 };
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
 use tokio::{fs::File, io::AsyncWriteExt as _};
@@ -28,7 +28,7 @@ use trellis_domain::{EndpointName, NodeName};
 use trellis_macros::async_trait;
 
 use crate::{
-    engine::{failed, is_conflict, is_missing},
+    engine::{KILLED, await_end, failed, is_conflict, is_missing},
     events::foreign_signal,
     files,
     hooks::{self, Hooks},
@@ -38,15 +38,13 @@ use crate::{
 /// The maximum time without a connection to the engine, which may be restarting.
 const DISCONNECTED_MAX: Duration = Duration::from_secs(30);
 
-/// The exit code after SIGKILL.
-const KILLED: i64 = 137;
 /// The pause after a lost connection to the engine.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
 /// The container of a node.
 pub(crate) struct Container {
     docker: Docker,
-    name: String,
+    pub(crate) name: String,
     /// The published ports.
     ports: Vec<PublishedPort>,
     /// The container of its network helper, which publishes them, if it has one.
@@ -137,10 +135,6 @@ impl Container {
         })
     }
 
-    pub(crate) fn name(&self) -> &str {
-        &self.name
-    }
-
     /// Starts a stopped container.
     pub(crate) async fn start(self: &Arc<Self>) -> Result<Instance, DynError> {
         self.run.check_stopped()?;
@@ -179,10 +173,8 @@ impl Container {
         let container = self.clone();
         let log = tokio::spawn(async move { container.write_log().await });
         let seen = self.until_ended().await;
-        let code = seen
-            .as_ref()
-            .ok()
-            .and_then(|it| it.state.as_ref()?.exit_code);
+        let state = seen.as_ref().ok().and_then(|it| it.state.as_ref());
+        let code = state.and_then(|state| state.exit_code);
         if code.is_some_and(|code| code >= 0 && code != KILLED) {
             self.run.ended_without_kill().await;
         }
@@ -268,15 +260,7 @@ impl Container {
         const REMOVED: &str = "its container was removed";
         let mut disconnected_since = None;
         loop {
-            let options = WaitContainerOptions {
-                condition: "not-running".to_owned(),
-            };
-            // Both a lost connection and an exit code other than 0 are errors here, so the state is checked.
-            let _ = self
-                .docker
-                .wait_container(&self.name, Some(options))
-                .next()
-                .await;
+            await_end(&self.docker, &self.name).await;
             match self.inspect().await {
                 Ok(seen) => {
                     let state = seen.state.clone().unwrap_or_default();

@@ -27,13 +27,13 @@ use crate::{
 /// Containers keep running after the harness was killed. [`Deployer::reap`] finds them by the label of the run.
 #[derive(Debug, Default)]
 pub struct DockerDeployer {
-    config: DockerConfig,
-    images: Arc<Images>,
+    pub(crate) config: DockerConfig,
+    pub(crate) images: Arc<Images>,
     docker: OnceCell<Docker>,
     /// Set for a scenario with network faults.
-    helpers: Option<Helpers>,
+    pub(crate) helpers: Option<Helpers>,
     /// Set for one with power loss, sync faults or wrong clocks.
-    supervisors: Option<Supervisors>,
+    pub(crate) supervisors: Option<Supervisors>,
 }
 
 impl DockerDeployer {
@@ -42,9 +42,7 @@ impl DockerDeployer {
         Self {
             images: Arc::new(Images::new(config.build_images, None)),
             config,
-            docker: OnceCell::new(),
-            helpers: None,
-            supervisors: None,
+            ..Self::default()
         }
     }
 
@@ -88,7 +86,10 @@ impl Deployer for DockerDeployer {
             images: self.images.clone(),
             docker: self.docker.clone(),
             helpers: helpers.transpose()?,
-            supervisors: supervision.map(|it| Supervisors::new(it, self.images.clone())),
+            supervisors: supervision.map(|supervision| Supervisors {
+                supervision,
+                images: self.images.clone(),
+            }),
         }))
     }
 
@@ -125,10 +126,7 @@ impl Deployer for DockerDeployer {
 
     async fn open(&self, request: ClusterRequest) -> Result<Arc<dyn NodeControl>, ProviderError> {
         let docker = self.docker().await?.clone();
-        let (images, config) = (self.images.clone(), self.config.clone());
-        let (helpers, supervisors) = (self.helpers.clone(), self.supervisors.clone());
-        let cluster =
-            DockerCluster::open(request, docker, images, config, helpers, supervisors).await?;
+        let cluster = DockerCluster::open(request, docker, self).await?;
         Ok(Arc::new(ContainerControl::new(cluster)))
     }
 }

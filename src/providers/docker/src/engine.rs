@@ -3,9 +3,15 @@
 mod endpoint;
 mod own_container;
 
-use std::{collections::HashMap, fmt::Display, io, sync::Arc};
+use std::{collections::HashMap, fmt::Display, io, iter, sync::Arc};
 
-use bollard::{ClientVersion, Docker, errors::Error};
+use bollard::{
+    ClientVersion, Docker,
+    errors::Error,
+    models::ContainerSummary,
+    query_parameters::{ListContainersOptions, RemoveContainerOptions, WaitContainerOptions},
+};
+use futures::StreamExt as _;
 use trellis_bootstrap::{DynError, ProviderError, RunLedger, backend::LedgerEntry};
 use trellis_domain::RunId;
 
@@ -20,6 +26,8 @@ pub(crate) const RUN: &str = "trellis.run";
 /// The labels by which `docker compose -p PROJECT` finds containers.
 pub(crate) const PROJECT: &str = "com.docker.compose.project";
 pub(crate) const SERVICE: &str = "com.docker.compose.service";
+/// The exit code of a process that got SIGKILL.
+pub(crate) const KILLED: i64 = 137;
 
 /// The API version of Docker 20.10, the oldest tested version.
 const VERSION_MIN: ClientVersion = ClientVersion {
@@ -95,14 +103,8 @@ fn unreachable(host: &Endpoint, error: &Error) -> String {
 
 /// The kind of the I/O error that caused `error`, if any.
 fn io_kind(error: &Error) -> Option<io::ErrorKind> {
-    let mut cause: Option<&(dyn std::error::Error + 'static)> = Some(error);
-    while let Some(error) = cause {
-        if let Some(error) = error.downcast_ref::<io::Error>() {
-            return Some(error.kind());
-        }
-        cause = error.source();
-    }
-    None
+    let mut causes = iter::successors(Some(error as &dyn std::error::Error), |it| (*it).source());
+    causes.find_map(|cause| Some(cause.downcast_ref::<io::Error>()?.kind()))
 }
 
 /// The error of an unusable engine.
@@ -156,4 +158,44 @@ pub(crate) fn labels(run: &RunId, project: &str) -> HashMap<String, String> {
     [(RUN, run.as_str()), (PROJECT, project)]
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .into()
+}
+
+/// Selects what has the `label`, which is `NAME` or `NAME=VALUE`.
+pub(crate) fn label_filter(label: &str) -> HashMap<String, Vec<String>> {
+    [("label".to_owned(), vec![label.to_owned()])].into()
+}
+
+/// Lists the containers with the `label`. Without `all`, it lists only those that run.
+pub(crate) async fn containers(
+    docker: &Docker,
+    label: &str,
+    all: bool,
+) -> Result<Vec<ContainerSummary>, Error> {
+    let options = ListContainersOptions {
+        all,
+        filters: Some(label_filter(label)),
+        ..ListContainersOptions::default()
+    };
+    docker.list_containers(Some(options)).await
+}
+
+/// Removes a container, also a running one, with its anonymous volumes.
+pub(crate) async fn remove_container(docker: &Docker, name: &str) -> Result<(), Error> {
+    let options = RemoveContainerOptions {
+        force: true,
+        // Anonymous volumes of the image have no label, so the teardown would not find them.
+        v: true,
+        link: false,
+    };
+    docker.remove_container(name, Some(options)).await
+}
+
+/// Waits for the end of a container.
+///
+/// Both a lost connection and an exit code other than 0 end the wait with an error, so the caller must check the state.
+pub(crate) async fn await_end(docker: &Docker, name: &str) {
+    let options = WaitContainerOptions {
+        condition: "not-running".to_owned(),
+    };
+    let _ = docker.wait_container(name, Some(options)).next().await;
 }

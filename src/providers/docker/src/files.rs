@@ -1,7 +1,7 @@
 //! Uploads files to containers, and copies data between them. The engine does the work, so an image needs no programs for it.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeSet, HashMap},
     io,
     path::{Path, PathBuf},
 };
@@ -9,6 +9,7 @@ use std::{
 use bollard::{
     Docker, body_full, body_try_stream,
     errors::Error,
+    models::{ContainerCreateBody, HostConfig, Mount, MountType},
     query_parameters::{DownloadFromContainerOptions, UploadToContainerOptions},
 };
 use futures::{
@@ -104,6 +105,33 @@ pub(crate) async fn copy(
     docker
         .upload_to_container(to, target(destination), archive)
         .await
+}
+
+/// A container that never runs. It only gives access to the files of its mounts.
+pub(crate) fn idle_body(
+    image: Option<String>,
+    labels: HashMap<String, String>,
+    mounts: Vec<Mount>,
+) -> ContainerCreateBody {
+    ContainerCreateBody {
+        image,
+        entrypoint: Some(vec!["never-run".to_owned()]),
+        labels: Some(labels),
+        host_config: Some(HostConfig {
+            mounts: Some(mounts),
+            ..HostConfig::default()
+        }),
+        ..ContainerCreateBody::default()
+    }
+}
+
+pub(crate) fn volume_mount(volume: String, target: &str) -> Mount {
+    Mount {
+        typ: Some(MountType::VOLUME),
+        source: Some(volume),
+        target: Some(target.to_owned()),
+        ..Mount::default()
+    }
 }
 
 /// Creates the folder `name` in `folder`.

@@ -9,7 +9,7 @@ use bollard::{
     container::LogOutput,
     errors::Error,
     models::{ContainerCreateBody, HostConfig},
-    query_parameters::{AttachContainerOptions, RemoveContainerOptions},
+    query_parameters::AttachContainerOptions,
 };
 use futures::{TryStreamExt as _, future::ready};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -19,7 +19,7 @@ use trellis_domain::NodeName;
 use trellis_network::{HelperMode, HelperNetwork};
 
 use crate::{
-    engine::{failed, unusable},
+    engine::{failed, remove_container, unusable},
     image::{ContainerProgram, Images},
 };
 
@@ -45,9 +45,7 @@ impl Helpers {
     pub(crate) async fn program(&self) -> Result<(ContainerProgram, Vec<String>), DynError> {
         let program = self.images.build(&env::current_exe()?).await?;
         let (name, value) = HelperMode::Route.variable();
-        let variables = program.env().into_iter();
-        let variables = variables.map(|(name, value)| format!("{name}={value}"));
-        let variables = variables.chain([format!("{name}={value}")]).collect();
+        let variables = program.env_with(format!("{name}={value}"));
         Ok((program, variables))
     }
 
@@ -121,12 +119,8 @@ impl Helpers {
         };
         let tried = tried.await;
         self.remove("trial").await;
-        let options = RemoveContainerOptions {
-            force: true,
-            ..RemoveContainerOptions::default()
-        };
         // The engine may have removed it already.
-        let _ = docker.remove_container(&id, Some(options)).await;
+        let _ = remove_container(docker, &id).await;
         tried
     }
 }

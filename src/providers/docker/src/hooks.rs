@@ -12,12 +12,13 @@ use serde::Deserialize;
 use tokio::time::timeout;
 use trellis_bootstrap::DynError;
 
-use crate::{container::stop_grace, engine::explain};
+use crate::{
+    container::stop_grace,
+    engine::{KILLED, explain},
+};
 
 /// The time limit of one hook, beyond the grace period of its service.
 const HOOK_WITHIN: Duration = Duration::from_mins(1);
-/// The exit code of a hook that was killed, as by the end of its container.
-const KILLED: i64 = 137;
 
 /// The hooks of a service, as `docker compose config` prints them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]

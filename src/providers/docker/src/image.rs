@@ -25,7 +25,7 @@ use tokio::sync::{Mutex, OnceCell};
 use trellis_bootstrap::{NodeCommand, find_program};
 
 use crate::{
-    engine::{connect, explain, is_conflict, is_missing},
+    engine::{connect, explain, is_conflict, is_missing, label_filter},
     files::HOME,
     registry::push,
 };
@@ -78,6 +78,13 @@ impl ContainerProgram {
             ("RUST_BACKTRACE", "1".to_owned()),
         ];
         env.map(|(name, value)| (name.to_owned(), value)).into()
+    }
+
+    /// [`Self::env`] and then the variable of a role, each as `NAME=VALUE`.
+    pub(crate) fn env_with(&self, role: String) -> Vec<String> {
+        let env = self.env().into_iter();
+        let env = env.map(|(name, value)| format!("{name}={value}"));
+        env.chain([role]).collect()
     }
 }
 
@@ -217,10 +224,29 @@ pub(crate) async fn has(docker: &Docker, image: &str) -> Result<bool, String> {
     }
 }
 
+/// Creates an image from an archive of its files. `change` is an instruction of a Dockerfile.
+pub(crate) async fn import(
+    docker: &Docker,
+    repository: &str,
+    tag: Option<&str>,
+    change: String,
+    archive: Vec<u8>,
+) -> Result<(), Error> {
+    let options = CreateImageOptions {
+        from_src: Some("-".to_owned()),
+        repo: Some(repository.to_owned()),
+        tag: tag.map(str::to_owned),
+        changes: vec![change],
+        ..CreateImageOptions::default()
+    };
+    let imported = docker.create_image(Some(options), Some(body_full(archive.into())), None);
+    imported.try_for_each(|_| async { Ok(()) }).await
+}
+
 /// Removes all built images that are not in use, and returns their names.
 pub(crate) async fn remove_all(docker: &Docker) -> Result<Vec<String>, Error> {
     let options = ListImagesOptions {
-        filters: Some([("label".to_owned(), vec![LABEL.to_owned()])].into()),
+        filters: Some(label_filter(LABEL)),
         ..ListImagesOptions::default()
     };
     let mut removed = Vec::new();
@@ -305,15 +331,7 @@ impl Contents {
         let archive = packing.await.map_err(|error| error.to_string())?;
         let archive = archive.map_err(|error| error.to_string())?;
         let (repository, tag) = image.rsplit_once(':').unwrap_or_default();
-        let options = CreateImageOptions {
-            from_src: Some("-".to_owned()),
-            repo: Some(repository.to_owned()),
-            tag: Some(tag.to_owned()),
-            changes: vec![label],
-            ..CreateImageOptions::default()
-        };
-        let imported = docker.create_image(Some(options), Some(body_full(archive.into())), None);
-        let imported = imported.try_for_each(|_| async { Ok(()) }).await;
+        let imported = import(docker, repository, Some(tag), label, archive).await;
         imported.map_err(|error| explain(&error))
     }
 

@@ -20,7 +20,7 @@ use std::{
 use bollard::{
     Docker,
     models::{ContainerCreateBody, EndpointSettings, HostConfig, NetworkingConfig, PortBinding},
-    query_parameters::{CreateContainerOptions, RemoveContainerOptions},
+    query_parameters::CreateContainerOptions,
 };
 use tokio::sync::{Mutex, OnceCell};
 use trellis_bootstrap::{
@@ -31,7 +31,7 @@ use trellis_bootstrap::{
     },
     log_file,
 };
-use trellis_domain::{EndpointName, NodeName, RunId};
+use trellis_domain::{EndpointName, NodeName};
 use trellis_macros::async_trait;
 use trellis_supervisor::Supervisor;
 
@@ -39,7 +39,7 @@ use self::data::DataState;
 use crate::{
     DockerConfig,
     container::{Container, PublishedPort},
-    engine::{SERVICE, failed, is_missing, labels},
+    engine::{SERVICE, failed, is_missing, remove_container},
     export::Created,
     files::{CONFIG, DATA, HOME},
     helper::Helpers,
@@ -54,7 +54,7 @@ pub(crate) struct Cluster {
     pub(crate) docker: Docker,
     pub(crate) images: Arc<Images>,
     pub(crate) config: DockerConfig,
-    pub(crate) run: RunId,
+    pub(crate) labels: HashMap<String, String>,
     /// The name of the Compose project, the prefix of all resource names.
     pub(crate) project: String,
     pub(crate) logs: PathBuf,
@@ -117,7 +117,7 @@ impl ContainerNode for Node {
     }
 
     fn write_data(&self, files: &[ArtifactFile]) -> Result<(), DynError> {
-        self.data_state().pending.extend_from_slice(files);
+        self.data.lock().pending.extend_from_slice(files);
         Ok(())
     }
 
@@ -172,15 +172,13 @@ impl Node {
         let publish =
             |spec: &PortSpec| PublishedPort::new(spec, ports[&spec.endpoint].listen.port());
         let published: Vec<PublishedPort> = specs.iter().map(publish).collect();
+        let helpers = cluster.helpers.as_ref();
         let container = Container::new(
             cluster.docker.clone(),
             name.clone(),
             format!("{}-{host}-1", cluster.project),
             published.clone(),
-            cluster
-                .helpers
-                .as_ref()
-                .map(|_| format!("{}-{host}_network", cluster.project)),
+            helpers.map(|_| format!("{}-{host}_network", cluster.project)),
             log_file(&cluster.logs, name),
         );
         Self {
@@ -204,7 +202,7 @@ impl Node {
         program: ContainerProgram,
     ) -> Result<(), DynError> {
         let StartRequest { command, files, .. } = request;
-        self.remove_container(self.container.name()).await?;
+        self.remove_container(&self.container.name).await?;
         self.create_volume().await?;
         let variables = command.env.keys().cloned().collect();
         let mut body = self.body(command, program);
@@ -261,14 +259,11 @@ impl Node {
             host_port: None,
         };
         let ports = self.published.iter();
+        let bindings = ports.map(|port| (port.inside.clone(), Some(vec![binding()])));
         let config = &self.cluster.config;
         HostConfig {
             network_mode: Some(self.cluster.network()),
-            port_bindings: Some(
-                ports
-                    .map(|port| (port.inside.clone(), Some(vec![binding()])))
-                    .collect(),
-            ),
+            port_bindings: Some(bindings.collect()),
             mounts: Some(vec![self.data_mount()]),
             // Without an init process, a program without a handler ignores SIGTERM. Existing images may have their own.
             init: Some(init),
@@ -286,7 +281,7 @@ impl Node {
 
     /// The labels that `docker compose` expects.
     fn labels(&self) -> HashMap<String, String> {
-        let mut labels = labels(&self.cluster.run, &self.cluster.project);
+        let mut labels = self.cluster.labels.clone();
         let compose = [
             (SERVICE, self.host.as_str()),
             ("com.docker.compose.container-number", "1"),
@@ -313,14 +308,7 @@ impl Node {
     }
 
     async fn remove_container(&self, name: &str) -> Result<(), DynError> {
-        let options = RemoveContainerOptions {
-            force: true,
-            // Anonymous volumes of the image have no label, so the teardown would not find them.
-            v: true,
-            ..RemoveContainerOptions::default()
-        };
-        let removed = self.cluster.docker.remove_container(name, Some(options));
-        match removed.await {
+        match remove_container(&self.cluster.docker, name).await {
             Err(error) if is_missing(&error) => Ok(()),
             other => other.map_err(failed(format!("cannot remove container {name}"))),
         }

@@ -83,10 +83,8 @@ impl Owner {
     /// Reads only the first entry of the archive of `path`.
     async fn of_path(docker: &Docker, container: &str, path: &str) -> Result<Option<Self>, Error> {
         let head = read_head(&mut download(docker, container, path)).await?;
-        Ok(first_header(&head)?
-            .as_ref()
-            .map(Self::of_header)
-            .transpose()?)
+        let header = first_header(&head)?;
+        Ok(header.as_ref().map(Self::of_header).transpose()?)
     }
 
     /// The owner of an entry of an archive.

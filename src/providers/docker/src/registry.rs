@@ -55,11 +55,8 @@ async fn transfer(subcommand: &str, image: &str) -> io::Result<()> {
 async fn pull_public(docker: &Docker, image: &str) -> Result<(), String> {
     // Without a tag, the engine would pull all tags.
     let name = image.rsplit('/').next().unwrap_or(image);
-    let tag = if name.contains([':', '@']) {
-        ""
-    } else {
-        ":latest"
-    };
+    let has_tag = name.contains([':', '@']);
+    let tag = if has_tag { "" } else { ":latest" };
     let options = CreateImageOptions {
         from_image: Some(format!("{image}{tag}")),
         ..CreateImageOptions::default()

@@ -1,19 +1,19 @@
 //! Removes all resources with a label: containers, volumes and networks.
 
-use std::{collections::HashMap, time::Duration};
+use std::time::Duration;
 
 use bollard::{
     Docker,
     errors::Error,
     query_parameters::{
-        ListContainersOptions, ListImagesOptions, ListNetworksOptions, ListVolumesOptions,
-        RemoveContainerOptions, RemoveImageOptions, RemoveVolumeOptions,
+        ListImagesOptions, ListNetworksOptions, ListVolumesOptions, RemoveImageOptions,
+        RemoveVolumeOptions,
     },
 };
 use futures::{StreamExt as _, stream};
 use trellis_bootstrap::ReapReport;
 
-use crate::engine::{PROJECT, is_missing};
+use crate::engine::{PROJECT, containers, is_missing, label_filter, remove_container};
 
 /// The maximum number of concurrent removals.
 const REMOVALS_MAX: usize = 16;
@@ -21,7 +21,8 @@ const REMOVALS_MAX: usize = 16;
 /// The removal of all resources with one label.
 pub(crate) struct Removal<'a> {
     docker: &'a Docker,
-    filters: HashMap<String, Vec<String>>,
+    /// As `NAME=VALUE`.
+    label: String,
     pub(crate) done: ReapReport,
     /// The remaining resources, each with the error.
     pub(crate) left: Vec<String>,
@@ -32,7 +33,7 @@ impl<'a> Removal<'a> {
     pub(crate) async fn run(docker: &'a Docker, name: &str, value: &str) -> Self {
         let mut removal = Self {
             docker,
-            filters: label_filter(name, value),
+            label: format!("{name}={value}"),
             done: ReapReport::default(),
             left: Vec::new(),
         };
@@ -79,20 +80,10 @@ impl<'a> Removal<'a> {
 
     async fn remove_containers(&mut self) -> Result<(), Error> {
         let docker = self.docker;
-        let options = ListContainersOptions {
-            all: true,
-            filters: Some(self.filters.clone()),
-            ..ListContainersOptions::default()
-        };
-        let found = docker.list_containers(Some(options)).await?;
+        let found = containers(docker, &self.label, true).await?;
         let removals = stream::iter(found).map(|container| async move {
             let id = container.id.unwrap_or_default();
-            let options = RemoveContainerOptions {
-                force: true,
-                v: true,
-                link: false,
-            };
-            let removed = docker.remove_container(&id, Some(options)).await;
+            let removed = remove_container(docker, &id).await;
             let name = container.names.into_iter().flatten().next();
             (name.unwrap_or(id), removed)
         });
@@ -104,7 +95,7 @@ impl<'a> Removal<'a> {
     }
 
     async fn remove_volumes(&mut self) -> Result<(), Error> {
-        let (docker, filters) = (self.docker, Some(self.filters.clone()));
+        let (docker, filters) = (self.docker, Some(label_filter(&self.label)));
         let found = docker.list_volumes(Some(ListVolumesOptions { filters }));
         for volume in found.await?.volumes.unwrap_or_default() {
             let removed = docker.remove_volume(&volume.name, None::<RemoveVolumeOptions>);
@@ -114,7 +105,7 @@ impl<'a> Removal<'a> {
     }
 
     async fn remove_networks(&mut self) -> Result<(), Error> {
-        let (docker, filters) = (self.docker, Some(self.filters.clone()));
+        let (docker, filters) = (self.docker, Some(label_filter(&self.label)));
         let found = docker.list_networks(Some(ListNetworksOptions { filters }));
         for network in found.await? {
             let removed = docker.remove_network(&network.id.unwrap_or_default()).await;
@@ -127,7 +118,7 @@ impl<'a> Removal<'a> {
     async fn remove_images(&mut self) -> Result<(), Error> {
         let docker = self.docker;
         let options = ListImagesOptions {
-            filters: Some(self.filters.clone()),
+            filters: Some(label_filter(&self.label)),
             ..ListImagesOptions::default()
         };
         for image in docker.list_images(Some(options)).await? {
@@ -156,7 +147,7 @@ async fn remove_image(docker: &Docker, name: &str) -> Result<(), Error> {
 async fn remove_own_parents(docker: &Docker, project: &str, parent: &str) -> Result<(), Error> {
     let options = ListImagesOptions {
         all: true,
-        filters: Some(label_filter(PROJECT, project)),
+        filters: Some(label_filter(&format!("{PROJECT}={project}"))),
         ..ListImagesOptions::default()
     };
     let own = docker.list_images(Some(options)).await?;
@@ -169,8 +160,4 @@ async fn remove_own_parents(docker: &Docker, project: &str, parent: &str) -> Res
         next = &image.parent_id;
     }
     Ok(())
-}
-
-fn label_filter(name: &str, value: &str) -> HashMap<String, Vec<String>> {
-    [("label".to_owned(), vec![format!("{name}={value}")])].into()
 }

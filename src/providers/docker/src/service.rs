@@ -135,7 +135,10 @@ impl Application for TestcontainersService {
     }
 
     fn own_deployer(&self, backend: &str) -> Option<Arc<dyn Deployer>> {
-        Some(Arc::new(ServiceDeployer::new(self.clone(), backend)))
+        Some(Arc::new(ServiceDeployer {
+            service: self.clone(),
+            backend: backend.to_owned(),
+        }))
     }
 
     /// Its start has waited for the conditions of the image.

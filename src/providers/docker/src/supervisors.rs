@@ -7,8 +7,8 @@ use std::{env, os::unix::net::UnixStream, path::PathBuf, sync::Arc};
 
 use bollard::{
     Docker,
-    models::{ContainerCreateBody, HostConfig, Mount, MountType},
-    query_parameters::{LogsOptions, RemoveContainerOptions},
+    models::{ContainerCreateBody, HostConfig, Mount},
+    query_parameters::LogsOptions,
 };
 use futures::{StreamExt as _, TryStreamExt as _};
 use tokio::task::spawn_blocking;
@@ -16,8 +16,8 @@ use trellis_bootstrap::{DynError, ProviderError, backend::supervision::Supervisi
 use trellis_supervisor::{ContainerRole, Supervisor};
 
 use crate::{
-    engine::{failed, unusable},
-    files::{DATA, HOME},
+    engine::{failed, remove_container, unusable},
+    files::{DATA, HOME, volume_mount},
     helper::attach,
     image::{self, Images, portable_command},
 };
@@ -29,7 +29,7 @@ const SHARED: &str = "/trellis/supervisor";
 #[derive(Debug, Clone)]
 pub(crate) struct Supervisors {
     pub(crate) supervision: Supervision,
-    images: Arc<Images>,
+    pub(crate) images: Arc<Images>,
 }
 
 /// The names that link a node to its supervisor.
@@ -41,13 +41,6 @@ pub(crate) struct Link {
 }
 
 impl Supervisors {
-    pub(crate) fn new(supervision: Supervision, images: Arc<Images>) -> Self {
-        Self {
-            supervision,
-            images,
-        }
-    }
-
     /// Traces a process in a container, to see whether the engine allows that.
     pub(crate) async fn check(&self, docker: &Docker) -> Result<(), ProviderError> {
         self.try_one(docker).await.map_err(|error| {
@@ -65,7 +58,7 @@ impl Supervisors {
         // It ends with the harness, and so does its node.
         (body.open_stdin, body.stdin_once) = (Some(true), Some(true));
         let config = body.host_config.get_or_insert_default();
-        config.mounts = Some(vec![link.mount(HOME)]);
+        config.mounts = Some(vec![volume_mount(link.volume.clone(), HOME)]);
         config.ipc_mode = Some("shareable".to_owned());
         // It reaps the orphans of the node.
         config.init = Some(true);
@@ -121,17 +114,15 @@ impl Supervisors {
         (config.pid_mode, config.ipc_mode, config.init) = (shared.clone(), shared, Some(false));
         config.mounts.get_or_insert_default().push(Mount {
             read_only: Some(true),
-            ..link.mount(SHARED)
+            ..volume_mount(link.volume.clone(), SHARED)
         });
         Ok(())
     }
 
     async fn body_of(&self, role: &ContainerRole) -> Result<ContainerCreateBody, DynError> {
         let program = self.images.build(&env::current_exe()?).await?;
-        let variables = program.env().into_iter();
-        let variables = variables.map(|(name, value)| format!("{name}={value}"));
         Ok(ContainerCreateBody {
-            env: Some(variables.chain([role.variable()]).collect()),
+            env: Some(program.env_with(role.variable())),
             image: Some(program.image),
             entrypoint: program.entrypoint.map(|program| vec![program]),
             cmd: Some(vec![ContainerRole::ARGUMENT.to_owned()]),
@@ -161,22 +152,7 @@ impl Supervisors {
             Err(log.try_collect::<String>().await?.trim().into())
         };
         let tried = tried.await;
-        let options = RemoveContainerOptions {
-            force: true,
-            ..RemoveContainerOptions::default()
-        };
-        docker.remove_container(&id, Some(options)).await?;
+        remove_container(docker, &id).await?;
         tried
-    }
-}
-
-impl Link {
-    fn mount(&self, target: &str) -> Mount {
-        Mount {
-            typ: Some(MountType::VOLUME),
-            source: Some(self.volume.clone()),
-            target: Some(target.to_owned()),
-            ..Mount::default()
-        }
     }
 }

@@ -1,14 +1,13 @@
 //! Attach provider `compose`: the services of a running Compose project, found by the labels of their containers.
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
 use bollard::{
     Docker,
     models::{ContainerSummary, ContainerSummaryStateEnum as State},
-    query_parameters::ListContainersOptions,
 };
 use trellis_bootstrap::{
     AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, MissingNode,
@@ -67,12 +66,7 @@ impl AttachProvider for ComposeProvider {
 
 /// The containers of all projects, also those that do not run, without those of `docker compose run`.
 async fn containers(docker: &Docker) -> Result<Vec<Container>, DynError> {
-    let options = ListContainersOptions {
-        all: true,
-        filters: Some(HashMap::from([("label".into(), vec![SERVICE.into()])])),
-        ..ListContainersOptions::default()
-    };
-    let found = docker.list_containers(Some(options)).await?;
+    let found = engine::containers(docker, SERVICE, true).await?;
     let mut found: Vec<Container> = found.into_iter().map(Container::from).collect();
     found.retain(|container| container.label(ONE_OFF) != "True");
     Ok(found)
@@ -83,8 +77,10 @@ fn projects(containers: &[Container]) -> String {
     if projects.is_empty() {
         return "this engine has no Compose project; start one with `docker compose up -d`".into();
     }
-    let projects: Vec<&str> = projects.into_iter().collect();
-    format!("projects of this engine: {}", projects.join(", "))
+    format!(
+        "projects of this engine: {}",
+        readable::joined(projects, ", ")
+    )
 }
 
 /// A container of a service.

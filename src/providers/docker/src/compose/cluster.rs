@@ -10,6 +10,7 @@ use bollard::{
     Docker,
     models::{ContainerStateStatusEnum as Status, HealthStatusEnum},
 };
+use futures::future::join_all;
 use serde_json::Value;
 use tokio::sync::{Mutex, OnceCell};
 use trellis_bootstrap::{
@@ -88,33 +89,23 @@ impl ComposeCluster {
     ) -> Result<Self, ProviderError> {
         let mut services = BTreeMap::new();
         for it in containers {
-            let numbers = it
-                .ports
-                .iter()
-                .filter(|port| port.is_tcp())
-                .map(|port| port.target);
-            let ports = ports(numbers, &it.ports);
+            let tcp = it.ports.iter().filter(|port| port.is_tcp());
+            let ports = ports(tcp.map(|port| port.target), &it.ports);
             let ports = ports.map_err(|error| unusable(format!("port of {}: {error}", it.name)))?;
             let name = format!("{project}-{}", it.suffix);
             let log = log_file(&request.logs, &it.name);
             let helper = helpers
                 .as_ref()
                 .map(|_| format!("{project}-{}-1", helper_of(it.name.as_str())));
+            let container =
+                Container::new(docker.clone(), it.name.clone(), name, ports, helper, log);
+            container.advice_on_success.get_or_init(|| JOB_ADVICE);
+            container.hooks.get_or_init(|| it.hooks.clone());
             let service = Service {
-                container: Container::new(
-                    docker.clone(),
-                    it.name.clone(),
-                    name,
-                    ports,
-                    helper,
-                    log,
-                ),
+                container,
                 is_node: it.is_node,
                 restart_obstacle: it.restart_obstacle.clone(),
             };
-            let container = &service.container;
-            container.advice_on_success.get_or_init(|| JOB_ADVICE);
-            container.hooks.get_or_init(|| it.hooks.clone());
             services.insert(it.name.clone(), service);
         }
         let entry = engine::record(&request.ledger, &project)?;
@@ -189,13 +180,11 @@ impl ProjectCopy {
             if state.status == Some(Status::CREATED) {
                 continue;
             }
-            if let Some((helpers, helper)) =
-                self.helpers.as_ref().zip(service.container.helper.as_ref())
-            {
-                let connected = helpers
-                    .connect(&self.docker, &self.project, helper, name)
-                    .await;
-                connected.map_err(|error| failed(readable::in_one_line(&*error)))?;
+            if let (Some(helpers), Some(helper)) = (&self.helpers, &service.container.helper) {
+                let connected = helpers.connect(&self.docker, &self.project, helper, name);
+                connected
+                    .await
+                    .map_err(|error| failed(readable::in_one_line(&*error)))?;
             }
             let followed = service.container.follow().await;
             let instance = followed.map_err(|error| failed(readable::in_one_line(&*error)))?;
@@ -227,7 +216,7 @@ impl ProjectCopy {
 fn with_container(container: &Container, mut instance: Instance) -> Instance {
     instance
         .addresses
-        .extend([container_endpoint(container.name())]);
+        .extend([container_endpoint(&container.name)]);
     instance
 }
 
@@ -258,11 +247,7 @@ impl ContainerCluster for ComposeCluster {
                 Some(format!("{container}: {error}"))
             });
         }
-        futures::future::join_all(ends)
-            .await
-            .into_iter()
-            .flatten()
-            .collect()
+        join_all(ends).await.into_iter().flatten().collect()
     }
 
     async fn remove(&self) -> Vec<String> {
@@ -281,7 +266,7 @@ impl ContainerCluster for ComposeCluster {
 #[async_trait]
 impl ContainerNode for ServiceNode {
     fn host(&self) -> &str {
-        self.container.name()
+        &self.container.name
     }
 
     fn process(&self) -> &dyn NodeProcess {
@@ -292,7 +277,7 @@ impl ContainerNode for ServiceNode {
         let created = self.copy.created.get_or_init(|| self.copy.create()).await;
         created.clone()?;
         // Its ports are published when it starts; until then, the container is its identity.
-        let (endpoint, address) = container_endpoint(self.container.name());
+        let (endpoint, address) = container_endpoint(&self.container.name);
         let listen = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), address.port);
         Ok(Placement {
             ports: BTreeMap::from([(endpoint, NodePort { listen, address })]),

@@ -9,16 +9,17 @@ use std::{
 };
 
 use bollard::{
-    Docker, body_full,
+    Docker,
     errors::Error,
-    models::{ContainerCreateBody, HostConfig, Mount, MountType, VolumeCreateRequest},
-    query_parameters::CreateImageOptions,
+    models::{Mount, MountType, VolumeCreateRequest},
 };
-use futures::TryStreamExt as _;
 use serde_json::{Value, json};
 
 use super::isolation::{entries, items_mut, objects_mut};
-use crate::files::{copy, create_folder};
+use crate::{
+    files::{copy, create_folder, idle_body},
+    image,
+};
 
 /// Folders whose contents are not data. They stay shared, and are read-only.
 const SYSTEM: [&str; 7] = [
@@ -157,16 +158,7 @@ async fn copy_to_volume(
     let volume = docker.create_volume(request).await?;
     import_empty_image(docker, &name, labels).await?;
     let idle = async |mounts| {
-        let body = ContainerCreateBody {
-            image: Some(name.clone()),
-            entrypoint: Some(vec!["never-run".to_owned()]),
-            labels: Some(labels.clone()),
-            host_config: Some(HostConfig {
-                mounts: Some(mounts),
-                ..HostConfig::default()
-            }),
-            ..ContainerCreateBody::default()
-        };
+        let body = idle_body(Some(name.clone()), labels.clone(), mounts);
         docker.create_container(None, body).await.map(|it| it.id)
     };
     let mount = |typ, source: String, target: String| Mount {
@@ -205,13 +197,7 @@ async fn import_empty_image(
     labels: &HashMap<String, String>,
 ) -> Result<(), Error> {
     let labels = labels.iter().map(|(name, value)| format!("{name}={value}"));
-    let options = CreateImageOptions {
-        from_src: Some("-".to_owned()),
-        repo: Some(name.to_owned()),
-        changes: vec![format!("LABEL {}", labels.collect::<Vec<_>>().join(" "))],
-        ..CreateImageOptions::default()
-    };
-    let empty = body_full(tar::Builder::new(Vec::new()).into_inner()?.into());
-    let imported = docker.create_image(Some(options), Some(empty), None);
-    imported.try_for_each(|_| async { Ok(()) }).await
+    let change = format!("LABEL {}", readable::joined(labels, " "));
+    let empty = tar::Builder::new(Vec::new()).into_inner()?;
+    image::import(docker, name, None, change, empty).await
 }

@@ -9,11 +9,9 @@ use bollard::{
     Docker,
     container::LogOutput,
     errors::Error,
-    query_parameters::{
-        KillContainerOptions, LogsOptions, StopContainerOptions, WaitContainerOptions,
-    },
+    query_parameters::{KillContainerOptions, LogsOptions, StopContainerOptions},
 };
-use futures::{StreamExt as _, TryStreamExt as _};
+use futures::TryStreamExt as _;
 use trellis_bootstrap::{Instance, LogTail, NodeAction, NodeOperations, ProviderError, StopReport};
 use trellis_domain::{NodeName, Operation, Permit};
 use trellis_logs::node_log;
@@ -22,7 +20,7 @@ use trellis_macros::async_trait;
 use super::endpoints::all_addresses;
 use crate::{
     container::{PublishedPort, is_running, stop_grace},
-    engine::explain,
+    engine::{KILLED, await_end, explain},
 };
 
 /// The running containers of an attached project.
@@ -47,12 +45,10 @@ impl AttachedContainers {
         let missing = "it had no running container when the project was discovered";
         let found = self.containers.get(node);
         let found = found.ok_or_else(|| action.failed(node, missing))?;
-        Ok((found, move |error| {
-            action.failed(
-                node,
-                format!("container {}: {}", found.name, explain(&error)),
-            )
-        }))
+        let name = &found.name;
+        let failed =
+            move |error| action.failed(node, format!("container {name}: {}", explain(&error)));
+        Ok((found, failed))
     }
 }
 
@@ -72,8 +68,6 @@ impl NodeOperations for AttachedContainers {
     }
 
     async fn stop(&self, permit: &Permit, grace: Duration) -> Result<StopReport, ProviderError> {
-        /// The exit code of a program that SIGKILL ended.
-        const KILLED: i64 = 137;
         let (container, failed) = self.find(permit.name(), permit.operation())?;
         let begun = Instant::now();
         let options = StopContainerOptions {
@@ -105,20 +99,9 @@ impl NodeOperations for AttachedContainers {
         let options = KillContainerOptions {
             signal: "SIGKILL".to_owned(),
         };
-        let killed = self
-            .docker
-            .kill_container(&container.name, Some(options))
-            .await;
-        killed.map_err(&failed)?;
-        let options = WaitContainerOptions {
-            condition: "not-running".to_owned(),
-        };
-        // The exit code of the kill is returned as an error, like a lost connection, so the state is checked.
-        let _ = self
-            .docker
-            .wait_container(&container.name, Some(options))
-            .next()
-            .await;
+        let killed = self.docker.kill_container(&container.name, Some(options));
+        killed.await.map_err(&failed)?;
+        await_end(&self.docker, &container.name).await;
         let seen = self.docker.inspect_container(&container.name, None).await;
         if is_running(&seen.map_err(failed)?) {
             let running = format!("container {} is still running", container.name);

@@ -160,14 +160,9 @@ impl Deployer for ComposeProject {
                 built.map_err(|error| engine::unusable(error.to_string()))?;
             add_helpers(&mut model, &program, &variables);
         }
-        let cluster = ComposeCluster::open(
-            request,
-            docker,
-            project,
-            &model,
-            &self.containers,
-            self.helpers.clone(),
-        )?;
+        let helpers = self.helpers.clone();
+        let cluster =
+            ComposeCluster::open(request, docker, project, &model, &self.containers, helpers)?;
         Ok(Arc::new(ContainerControl::new(cluster)))
     }
 }

@@ -79,14 +79,10 @@ impl Application for ComposeServices {
             return Ok(probe);
         }
         let helper = network_helper(docker, &found).await?;
-        Ok(
-            match closed_port(helper.as_ref().unwrap_or(&found)).await? {
-                Some(port) => {
-                    Probe::NotYet(format!("its program does not listen on port {port} yet"))
-                }
-                None => Probe::Ready,
-            },
-        )
+        let closed = closed_port(helper.as_ref().unwrap_or(&found)).await?;
+        Ok(closed.map_or(Probe::Ready, |port| {
+            Probe::NotYet(format!("its program does not listen on port {port} yet"))
+        }))
     }
 
     async fn identify(&self, _node: &NodeHandle) -> Result<SelfDescription, DynError> {

@@ -2,17 +2,16 @@
 
 use bollard::{
     errors::Error,
-    models::{ContainerCreateBody, HostConfig, Mount, MountType, VolumeCreateRequest},
+    models::{Mount, VolumeCreateRequest},
     query_parameters::RemoveVolumeOptions,
 };
-use parking_lot::MutexGuard;
 use trellis_bootstrap::{ArtifactFile, DynError};
 use trellis_domain::NodeName;
 
 use super::Node;
 use crate::{
-    engine::{failed, is_missing, labels},
-    files::{DATA, HOME, copy, upload_config, upload_data},
+    engine::{failed, is_missing},
+    files::{DATA, HOME, copy, idle_body, upload_config, upload_data, volume_mount},
     owner::Owner,
 };
 
@@ -26,20 +25,16 @@ pub(super) struct DataState {
 }
 
 impl Node {
-    pub(super) fn data_state(&self) -> MutexGuard<'_, DataState> {
-        self.data.lock()
-    }
-
     /// Gives a new container its configuration and the pending data.
     pub(super) async fn upload(&self, config: &[ArtifactFile]) -> Result<(), Error> {
-        let (docker, container) = (&self.cluster.docker, self.container.name());
+        let (docker, container) = (&self.cluster.docker, self.container.name.as_str());
         let owner = Owner::of(docker, container).await?;
-        let data = self.data_state().clone();
+        let data = self.data.lock().clone();
         upload_config(docker, container, config, owner, !data.is_prepared).await?;
         if !data.pending.is_empty() {
             upload_data(docker, container, &data.pending, owner).await?;
         }
-        *self.data_state() = DataState {
+        *self.data.lock() = DataState {
             is_prepared: true,
             pending: Vec::new(),
         };
@@ -48,7 +43,7 @@ impl Node {
 
     /// Creates the data volume, unless it exists. Podman would create it without labels.
     pub(super) async fn create_volume(&self) -> Result<(), DynError> {
-        if self.data_state().is_prepared {
+        if self.data.lock().is_prepared {
             return Ok(());
         }
         self.create_labelled_volume(self.volume()).await
@@ -57,7 +52,7 @@ impl Node {
     pub(super) async fn create_labelled_volume(&self, name: String) -> Result<(), DynError> {
         let request = VolumeCreateRequest {
             name: Some(name),
-            labels: Some(labels(&self.cluster.run, &self.cluster.project)),
+            labels: Some(self.cluster.labels.clone()),
             ..VolumeCreateRequest::default()
         };
         let created = self.cluster.docker.create_volume(request).await;
@@ -67,12 +62,7 @@ impl Node {
     }
 
     pub(super) fn data_mount(&self) -> Mount {
-        Mount {
-            typ: Some(MountType::VOLUME),
-            source: Some(self.volume()),
-            target: Some(DATA.to_owned()),
-            ..Mount::default()
-        }
+        volume_mount(self.volume(), DATA)
     }
 
     fn volume(&self) -> String {
@@ -81,7 +71,7 @@ impl Node {
 
     /// Copies the data to a container that is never started.
     pub(super) async fn save(&self, label: &str) -> Result<(), DynError> {
-        let (docker, container) = (&self.cluster.docker, self.container.name());
+        let (docker, container) = (&self.cluster.docker, self.container.name.as_str());
         let saved = format!("{container}-copy-{:08x}", fastrand::u32(..));
         // A volume without a name is removed with its container.
         let volume = Mount {
@@ -100,7 +90,7 @@ impl Node {
     /// Replaces the data by the copy of `source`.
     pub(super) async fn restore(&self, label: &str, source: &NodeName) -> Result<(), DynError> {
         let saved = self.cluster.copies.find(label, source)?;
-        let (docker, container) = (&self.cluster.docker, self.container.name());
+        let (docker, container) = (&self.cluster.docker, self.container.name.as_str());
         self.forget_writes().await?;
         self.remove_container(container).await?;
         let volume = self.volume();
@@ -109,13 +99,13 @@ impl Node {
             Err(error) if is_missing(&error) => {}
             other => other.map_err(failed("cannot remove its data"))?,
         }
-        self.data_state().is_prepared = false;
+        self.data.lock().is_prepared = false;
         self.create_volume().await?;
         self.create_idle(container, &saved, self.data_mount())
             .await?;
         let copied = copy(docker, (&saved, container), HOME, "data").await;
         copied.map_err(failed("cannot restore the copy"))?;
-        self.data_state().is_prepared = true;
+        self.data.lock().is_prepared = true;
         Ok(())
     }
 
@@ -124,16 +114,7 @@ impl Node {
         let seen = self.cluster.docker.inspect_container(like, None);
         let detail = format!("cannot inspect container {like}");
         let seen = seen.await.map_err(failed(detail))?;
-        let body = ContainerCreateBody {
-            image: seen.image,
-            entrypoint: Some(vec!["never-run".to_owned()]),
-            labels: Some(labels(&self.cluster.run, &self.cluster.project)),
-            host_config: Some(HostConfig {
-                mounts: Some(vec![data]),
-                ..HostConfig::default()
-            }),
-            ..ContainerCreateBody::default()
-        };
+        let body = idle_body(seen.image, self.cluster.labels.clone(), vec![data]);
         self.create_container(name, body).await
     }
 }

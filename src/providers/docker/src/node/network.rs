@@ -1,14 +1,11 @@
 //! Puts the container of a node into its networks: directly, or through its network helper.
 
-use bollard::{
-    models::{ContainerCreateBody, NetworkConnectRequest},
-    query_parameters::ListContainersOptions,
-};
+use bollard::models::{ContainerCreateBody, NetworkConnectRequest};
 use trellis_bootstrap::DynError;
 
 use super::{Node, network_of};
 use crate::{
-    engine::{PROJECT, SERVICE, failed, labels, project},
+    engine::{PROJECT, SERVICE, containers, failed, project},
     helper::Helpers,
 };
 
@@ -18,13 +15,8 @@ impl Node {
         &self,
         mut body: ContainerCreateBody,
     ) -> Result<(), DynError> {
-        let name = self.container.name();
-        let Some((helpers, helper)) = self
-            .cluster
-            .helpers
-            .as_ref()
-            .zip(self.container.helper.as_ref())
-        else {
+        let name = &self.container.name;
+        let (Some(helpers), Some(helper)) = (&self.cluster.helpers, &self.container.helper) else {
             return self.create_joined(name, body).await;
         };
         let start = || self.start_helper(helpers, helper, body.clone());
@@ -41,11 +33,7 @@ impl Node {
         let mut hosts = self.cluster.hosts.lock().await.clone();
         for other in &self.cluster.reaches {
             let label = format!("{PROJECT}={}", project(other));
-            let options = ListContainersOptions {
-                filters: Some([("label".to_owned(), vec![label])].into()),
-                ..ListContainersOptions::default()
-            };
-            let found = self.cluster.docker.list_containers(Some(options)).await;
+            let found = containers(&self.cluster.docker, &label, false).await;
             for container in found.map_err(failed("cannot list the nodes that it needs"))? {
                 let names = container.names.into_iter().flatten();
                 hosts.extend(names.map(|name| name.trim_start_matches('/').to_owned()));
@@ -66,7 +54,7 @@ impl Node {
             hostname: node.hostname,
             exposed_ports: node.exposed_ports,
             networking_config: node.networking_config,
-            labels: Some(labels(&cluster.run, &cluster.project)),
+            labels: Some(cluster.labels.clone()),
             ..helpers.body().await?
         };
         let (config, of_node) = (body.host_config.get_or_insert_default(), node.host_config);

@@ -8,7 +8,7 @@ use trellis_supervisor::Supervisor;
 
 use super::Node;
 use crate::{
-    engine::{failed, labels},
+    engine::failed,
     supervisors::{Link, Supervisors},
 };
 
@@ -19,7 +19,7 @@ impl Node {
             return Ok(());
         };
         let is_preparing = self.is_preparing.load(Ordering::Relaxed);
-        if is_preparing || !self.data_state().pending.is_empty() {
+        if is_preparing || !self.data.lock().pending.is_empty() {
             self.forget_writes().await?;
         }
         if is_preparing {
@@ -46,7 +46,7 @@ impl Node {
         let start = async || {
             let (cluster, link) = (&self.cluster, self.link());
             let body = ContainerCreateBody {
-                labels: Some(labels(&cluster.run, &cluster.project)),
+                labels: Some(cluster.labels.clone()),
                 ..supervisors.body(&link).await?
             };
             {

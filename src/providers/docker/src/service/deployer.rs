@@ -53,16 +53,11 @@ pub(super) struct Site {
 /// Runs a service for nodes on `backend`.
 #[derive(Clone)]
 pub(super) struct ServiceDeployer {
-    service: TestcontainersService,
-    backend: String,
+    pub(super) service: TestcontainersService,
+    pub(super) backend: String,
 }
 
 impl ServiceDeployer {
-    pub(super) fn new(service: TestcontainersService, backend: &str) -> Self {
-        let backend = backend.to_owned();
-        Self { service, backend }
-    }
-
     /// Connects to the engine of the run, which `testcontainers` must use too. That crate does not read contexts.
     async fn connect(&self) -> Result<Docker, ProviderError> {
         let Self { service, backend } = self;
@@ -74,11 +69,8 @@ impl ServiceDeployer {
         }
         let ours = engine::connect_for_nodes().await?;
         let id = async |docker: &Docker| {
-            docker
-                .info()
-                .await
-                .ok()
-                .map(|it| (it.name, it.docker_root_dir))
+            let info = docker.info().await.ok()?;
+            Some((info.name, info.docker_root_dir))
         };
         let theirs = match testcontainers::core::client::docker_client_instance().await {
             Ok(theirs) => id(&theirs).await,
@@ -231,7 +223,7 @@ impl ServiceNode {
 #[async_trait]
 impl ContainerNode for ServiceNode {
     fn host(&self) -> &str {
-        self.container.name()
+        &self.container.name
     }
 
     fn process(&self) -> &dyn NodeProcess {
