@@ -16,8 +16,8 @@ use kube::{
 };
 use tokio_util::sync::{CancellationToken, DropGuard};
 use trellis_bootstrap::{
-    Address, AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, LogTail,
-    MissingNode, NodeAction, NodeOperations, ProviderError,
+    AttachError, AttachProvider, DiscoveredNode, Discovery, DynError, LogTail, MissingNode,
+    NodeAction, NodeOperations, NodePort, ProviderError,
 };
 use trellis_domain::{Capability, CapabilitySet, Endpoint, NodeName, Operation};
 use trellis_logs::node_log;
@@ -106,9 +106,7 @@ impl AttachProvider for KubernetesProvider {
 
 async fn list(api: &Api<Pod>, selected: &ListParams) -> Result<Vec<Pod>, DynError> {
     let found = api.list(selected).await;
-    found
-        .map(|found| found.items)
-        .map_err(|error| explain(&error).into())
+    Ok(found.map_err(|error| explain(&error))?.items)
 }
 
 /// The pods of the `selected` services. Without the right to list services, there are none.
@@ -132,10 +130,7 @@ async fn behind_services(
 
 /// Whether a pod is neither being deleted nor a completed job.
 fn is_current(pod: &Pod) -> bool {
-    let phase = pod
-        .status
-        .as_ref()
-        .and_then(|status| status.phase.as_deref());
+    let phase = pod.status.as_ref().and_then(|it| it.phase.as_deref());
     pod.metadata.deletion_timestamp.is_none() && phase != Some("Succeeded")
 }
 
@@ -147,8 +142,8 @@ fn labels(namespace: &str, pods: &[Pod]) -> String {
     if labels.is_empty() {
         return format!("the namespace {namespace:?} has no pods with labels");
     }
-    let labels: Vec<String> = labels.into_iter().collect();
-    format!("labels of pods in {namespace:?}: {}", labels.join(", "))
+    let labels = readable::joined(labels, ", ");
+    format!("labels of pods in {namespace:?}: {labels}")
 }
 
 /// Ready pods are nodes; others are missing, and so are replicas without a pod.
@@ -306,11 +301,7 @@ async fn endpoints(
             name: pod.name_any(),
         };
         let local = forward(Arc::new(target), number, end.clone()).await?;
-        let address = Address {
-            host: local.ip().to_string(),
-            port: local.port(),
-            scheme: "http".into(),
-        };
+        let address = NodePort::at(local, "http").address;
         endpoints.insert(address.endpoint(name.parse()?)?);
     }
     Ok(endpoints)

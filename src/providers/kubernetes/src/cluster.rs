@@ -29,12 +29,12 @@ use trellis_macros::async_trait;
 use trellis_network::HelperNetwork;
 
 use crate::{
-    KubernetesConfig,
+    KubernetesDeployer,
     additions::Additions,
     api::{self, failed, unusable},
     connection::Connection,
     data::SavedData,
-    images::{KnownImages, PodImages},
+    images::PodImages,
     manifest::{self, Container},
     node::Node,
     pods::Pods,
@@ -83,10 +83,9 @@ impl KubernetesCluster {
     pub(crate) async fn open(
         request: ClusterRequest,
         connection: Connection,
-        images: Arc<KnownImages>,
-        config: &KubernetesConfig,
-        network: Option<HelperNetwork>,
+        deployer: &KubernetesDeployer,
     ) -> Result<Self, ProviderError> {
+        let config = &deployer.config;
         let (additions, limits) = (config.additions()?, config.limits()?);
         let mut scope = Scope::new(&request.network, request.ledger.run(), &additions);
         let owned = OwnedScope::new(&connection, &request.ledger, &scope)?;
@@ -95,12 +94,12 @@ impl KubernetesCluster {
             client: connection.client,
             scope,
             images: PodImages {
-                known: images,
+                known: deployer.images.clone(),
                 location: connection.location,
             },
             is_restricted: AtomicBool::new(additions.level() == Some(restricted::LEVEL)),
             additions,
-            network,
+            network: deployer.network.clone(),
             claim_size: config.claim_size().map(str::to_owned),
             requests: Semaphore::new(REQUESTS_MAX),
             logs: request.logs,
@@ -187,13 +186,8 @@ impl Cluster {
         container: Container,
     ) -> Result<Pod, DynError> {
         let account = self.scope.account();
-        Ok(manifest::pod(
-            name,
-            host,
-            account,
-            container,
-            &self.additions.pod,
-        )?)
+        let pod = manifest::pod(name, host, account, container, &self.additions.pod);
+        Ok(pod?)
     }
 
     /// The container whose `sh` sends signals: one called `shell`, if the additions have it.

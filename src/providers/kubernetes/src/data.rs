@@ -14,7 +14,7 @@ use crate::{
     api::now,
     cluster::Cluster,
     manifest::{self, DATA, claimed},
-    script::{Patience, Script, ScriptError},
+    script::{Script, ScriptError},
     tools::Tools,
 };
 
@@ -56,7 +56,7 @@ impl Cluster {
             volumes: BTreeMap::from([("/from", claimed(&data.claim)), ("/to", claimed(to))]),
         };
         // The events of both are found by this name.
-        let copied = self.run(to, script, Patience::Full).await;
+        let copied = self.run(to, script, None).await;
         copied.map_err(|(ScriptError::Failed(why) | ScriptError::NotRun(why))| {
             let (image, advice) = (&data.program.image, tools.advice());
             format!("cannot copy its data with the image {image}: {why}{advice}").into()

@@ -6,7 +6,6 @@ use trellis_bootstrap::{
     AbandonedRun, ClusterRequest, Deployer, FaultSupport, NodeControl, PortAccess, ProviderError,
     ReapError, ReapReport, backend::ContainerControl,
 };
-use trellis_docker::Images;
 use trellis_domain::{Capability, CapabilitySet};
 use trellis_macros::async_trait;
 use trellis_network::HelperNetwork;
@@ -27,10 +26,10 @@ use crate::{
 /// Pods keep running after the harness was killed. [`Deployer::reap`] finds them by the label of the run.
 #[derive(Debug, Default)]
 pub struct KubernetesDeployer {
-    config: KubernetesConfig,
-    images: Arc<KnownImages>,
+    pub(crate) config: KubernetesConfig,
+    pub(crate) images: Arc<KnownImages>,
     /// Set for a scenario with network faults.
-    network: Option<HelperNetwork>,
+    pub(crate) network: Option<HelperNetwork>,
 }
 
 impl KubernetesDeployer {
@@ -38,11 +37,9 @@ impl KubernetesDeployer {
     pub fn new(config: KubernetesConfig) -> Self {
         let prebuilt = env::var(JOB_IMAGES).unwrap_or_default();
         let prebuilt = serde_json::from_str(&prebuilt).unwrap_or_default();
-        let images = Images::new(config.build_images, config.registry.clone());
-        let images = KnownImages::new(images.with_prebuilt(prebuilt), config.registry.is_some());
         Self {
+            images: KnownImages::new(&config, prebuilt),
             config,
-            images,
             network: None,
         }
     }
@@ -140,14 +137,7 @@ impl Deployer for KubernetesDeployer {
 
     async fn open(&self, request: ClusterRequest) -> Result<Arc<dyn NodeControl>, ProviderError> {
         let connection = connect(self.config.context.as_deref()).await?;
-        let cluster = KubernetesCluster::open(
-            request,
-            connection,
-            self.images.clone(),
-            &self.config,
-            self.network.clone(),
-        )
-        .await?;
+        let cluster = KubernetesCluster::open(request, connection, self).await?;
         Ok(Arc::new(ContainerControl::new(cluster)))
     }
 }

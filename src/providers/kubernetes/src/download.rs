@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use futures::future::OptionFuture;
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::{api::core::v1::Pod, apimachinery::pkg::apis::meta::v1::Status};
 use kube::{Api, api::AttachParams};
 use tokio::fs::File;
 use trellis_bootstrap::DynError;
@@ -46,12 +46,8 @@ pub(crate) async fn download(
 ) -> Result<(), DynError> {
     let mut command = tools.shell(PACK);
     command.push(path.parent().unwrap_or(path).display().to_string());
-    command.push(
-        path.file_name()
-            .unwrap_or(".".as_ref())
-            .display()
-            .to_string(),
-    );
+    let name = path.file_name().unwrap_or(".".as_ref());
+    command.push(name.display().to_string());
     command.extend_from_slice(names);
     let params = AttachParams::default().container(CONTAINER).stderr(false);
     let shell = api.exec(pod, command, &params).await;
@@ -60,20 +56,14 @@ pub(crate) async fn download(
     if let Some(mut stdout) = shell.stdout() {
         tokio::io::copy(&mut stdout, archive).await?;
     }
-    let status = OptionFuture::from(status)
-        .await
-        .flatten()
-        .unwrap_or_default();
-    if status.status.as_deref() == Some("Success") {
+    let status = OptionFuture::from(status).await.flatten();
+    let Status {
+        status, message, ..
+    } = status.unwrap_or_default();
+    if status.as_deref() == Some("Success") {
         return Ok(());
     }
-    let detail = status
-        .message
-        .as_deref()
-        .unwrap_or("the connection was closed");
-    Err(format!(
-        "`sh` or `tar` failed in its container: {detail}{}",
-        tools.advice()
-    )
-    .into())
+    let detail = message.as_deref().unwrap_or("the connection was closed");
+    let advice = tools.advice();
+    Err(format!("`sh` or `tar` failed in its container: {detail}{advice}").into())
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::Event;
+use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::{Api, api::ListParams};
 use tokio::time::timeout;
 
@@ -12,7 +12,9 @@ use crate::api::explain;
 const LISTED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The events of the objects with these `names` as lines, oldest first, or why they cannot be read.
-pub(crate) async fn lines(api: &Api<Event>, names: &[&str]) -> Vec<String> {
+pub(crate) async fn lines(pods: &Api<Pod>, names: &[&str]) -> Vec<String> {
+    let namespace = pods.namespace().unwrap_or_default();
+    let api = Api::<Event>::namespaced(pods.clone().into_client(), namespace);
     let (mut names, mut events) = (names.to_vec(), Vec::new());
     names.dedup();
     for name in names {
@@ -30,8 +32,8 @@ pub(crate) async fn lines(api: &Api<Event>, names: &[&str]) -> Vec<String> {
 }
 
 /// `reason`, followed by the warnings about the objects with these `names`.
-pub(crate) async fn with_warnings(reason: &str, api: &Api<Event>, names: &[&str]) -> String {
-    let mut lines = lines(api, names).await;
+pub(crate) async fn with_warnings(reason: &str, pods: &Api<Pod>, names: &[&str]) -> String {
+    let mut lines = lines(pods, names).await;
     lines.retain(|line| !line.starts_with("Normal"));
     lines.insert(0, reason.to_owned());
     lines.join("; ")

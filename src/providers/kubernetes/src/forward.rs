@@ -40,10 +40,7 @@ pub(crate) async fn forward(
 ) -> io::Result<SocketAddr> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
     let address = listener.local_addr()?;
-    tokio::spawn(async move {
-        end.run_until_cancelled(accept(target, port, listener))
-            .await
-    });
+    tokio::spawn(end.run_until_cancelled_owned(accept(target, port, listener)));
     Ok(address)
 }
 

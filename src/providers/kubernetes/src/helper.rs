@@ -181,10 +181,8 @@ pub(crate) async fn check(client: Client, additions: &Additions) -> Result<(), P
         ..PostParams::default()
     };
     let namespace = additions.existing_namespace();
-    let pods = Api::namespaced(
-        client.clone(),
-        namespace.unwrap_or(client.default_namespace()),
-    );
+    let namespace = namespace.unwrap_or(client.default_namespace());
+    let pods = Api::namespaced(client.clone(), namespace);
     let tried = pods.create(&params, &pod).await;
     // Other refusals may be about this namespace, in which no node runs.
     match tried.map_err(|error| explain(&error)) {

@@ -1,13 +1,18 @@
 //! The images of pods: those that are built on this machine are pushed to a registry, or loaded into a local cluster.
 
-use std::{collections::HashSet, io::ErrorKind, path::Path, sync::Arc};
+use std::{
+    collections::{BTreeMap, HashSet},
+    io::ErrorKind,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use tokio::{process::Command, sync::Mutex};
 use tracing::warn;
 use trellis_bootstrap::NodeCommand;
 use trellis_docker::{ContainerProgram, Images};
 
-use crate::{connection::Location, tools::KnownTools};
+use crate::{KubernetesConfig, connection::Location, tools::KnownTools};
 
 /// The images of all clusters of a deployer.
 #[derive(Debug, Default)]
@@ -26,10 +31,14 @@ pub(crate) struct PodImages {
 }
 
 impl KnownImages {
-    pub(crate) fn new(images: Images, has_registry: bool) -> Arc<Self> {
+    pub(crate) fn new(
+        config: &KubernetesConfig,
+        prebuilt: BTreeMap<PathBuf, ContainerProgram>,
+    ) -> Arc<Self> {
+        let images = Images::new(config.build_images, config.registry.clone());
         Arc::new(Self {
-            images,
-            has_registry,
+            images: images.with_prebuilt(prebuilt),
+            has_registry: config.registry.is_some(),
             ..Self::default()
         })
     }

@@ -22,7 +22,6 @@ use serde_json::json;
 use tokio::time::timeout;
 use tokio_util::{io::SyncIoBridge, sync::CancellationToken};
 use trellis_bootstrap::{ArtifactFile, DynError, NodeCommand, ProviderError, RunLedger};
-use trellis_docker::Images;
 use trellis_domain::RunId;
 
 use crate::{
@@ -116,8 +115,7 @@ impl HarnessJob {
     }
 
     async fn images(&self, location: Location) -> Result<JobImages, DynError> {
-        let images = Images::new(self.config.build_images, self.config.registry.clone());
-        let known = KnownImages::new(images, self.config.registry.is_some());
+        let known = KnownImages::new(&self.config, BTreeMap::new());
         let images = PodImages { known, location };
         let mut built = BTreeMap::<PathBuf, _>::new();
         for NodeCommand { program, image, .. } in &self.applications {
@@ -129,12 +127,9 @@ impl HarnessJob {
         }
         let harness = images.build(&env::current_exe()?).await?;
         // In the pod, this program has another path, by which it starts itself as a node.
-        built.extend(
-            harness
-                .entrypoint
-                .iter()
-                .map(|path| (path.into(), harness.clone())),
-        );
+        if let Some(path) = &harness.entrypoint {
+            built.insert(path.into(), harness.clone());
+        }
         built.insert(tools::SOURCE.into(), harness.clone());
         Ok(JobImages {
             harness,
@@ -144,10 +139,8 @@ impl HarnessJob {
 }
 
 fn failed(error: DynError) -> ProviderError {
-    unusable(format!(
-        "cannot run the harness as a Job: {}",
-        readable::in_one_line(&*error)
-    ))
+    let error = readable::in_one_line(&*error);
+    unusable(format!("cannot run the harness as a Job: {error}"))
 }
 
 async fn create(client: &Client, object: &DynamicObject) -> Result<(), DynError> {
@@ -180,9 +173,7 @@ impl JobPod {
         let Err(reason) = started else {
             return Ok(Self { api, pods, name });
         };
-        let namespace = api.namespace().unwrap_or_default();
-        let events = Api::namespaced(api.clone().into_client(), namespace);
-        let reason = events::with_warnings(&reason, &events, &[&job, &name]).await;
+        let reason = events::with_warnings(&reason, &api, &[&job, &name]).await;
         Err(format!("its pod cannot start: {reason}"))
     }
 
@@ -207,12 +198,8 @@ impl JobPod {
                 .await;
             ended.await
         };
-        let status = self
-            .api
-            .get_opt(&self.name)
-            .await?
-            .and_then(|pod| pod.status);
-        let containers = status.and_then(|status| status.container_statuses);
+        let pod = self.api.get_opt(&self.name).await?;
+        let containers = pod.and_then(|pod| pod.status?.container_statuses);
         let harness = containers
             .into_iter()
             .flatten()

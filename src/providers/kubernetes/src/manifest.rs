@@ -11,7 +11,7 @@ use k8s_openapi::{
 };
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
-use trellis_bootstrap::{ArtifactFile, NodePort, PortSpec, Transport};
+use trellis_bootstrap::{ArtifactFile, PortSpec, Transport, backend::container_ports};
 use trellis_docker::ContainerProgram;
 
 use crate::{
@@ -197,13 +197,14 @@ fn literal(text: &str) -> String {
 }
 
 /// A service with the address of a node for its peers. It needs no DNS.
-pub(crate) fn service(scope: &Scope, host: &str, ports: &[(&PortSpec, &NodePort)]) -> Service {
-    let ports = ports.iter().map(|(spec, port)| {
+pub(crate) fn service(scope: &Scope, host: &str, specs: &[PortSpec]) -> Service {
+    let numbered = container_ports(host, specs);
+    let ports = specs.iter().map(|spec| {
         let (name, protocol) = match spec.transport {
             Transport::Tcp => ("tcp", "TCP"),
             Transport::Udp => ("udp", "UDP"),
         };
-        let port = port.listen.port();
+        let port = numbered[&spec.endpoint].listen.port();
         json!({ "name": format!("{name}-{port}"), "port": port, "protocol": protocol })
     });
     typed(json!({

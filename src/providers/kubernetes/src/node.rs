@@ -16,10 +16,8 @@ use serde_json::json;
 use tokio::fs::File;
 use trellis_bootstrap::{
     Address, ArtifactFile, DynError, Instance, LogTail, NodePort, Placement, PortSpec, Transport,
-    backend::{
-        ContainerNode, NodeLock, NodeProcess, NodeRun, StartRequest, container_ports, host_name,
-    },
-    in_one_line, log_file,
+    backend::{ContainerNode, NodeLock, NodeProcess, StartRequest, container_ports, host_name},
+    in_one_line,
 };
 use trellis_docker::ContainerProgram;
 use trellis_domain::{EndpointName, NodeName};
@@ -30,7 +28,6 @@ use crate::{
     cluster::Cluster,
     data::{self, SavedData},
     forward::{Target as _, forward},
-    helper::Helper,
     manifest::{self, CONFIG, Container, DATA, claimed},
     pod::NodePod,
 };
@@ -67,9 +64,6 @@ struct State {
 impl Node {
     pub(crate) fn new(cluster: Arc<Cluster>, name: &NodeName, ports: &[PortSpec]) -> Self {
         let host = host_name(name);
-        let run = NodeRun::new(name.clone(), log_file(&cluster.logs, name));
-        let helper = cluster.network.as_ref();
-        let helper = helper.map(|network| Helper::new(network, &cluster.scope.anchor, name));
         let state = State {
             starts: 0,
             claim: cluster.scope.name(&host),
@@ -86,13 +80,7 @@ impl Node {
             host,
             specs: ports.to_vec(),
             ports: OnceLock::new(),
-            pod: NodePod::new(
-                cluster.api(),
-                cluster.pods.clone(),
-                cluster.shell(),
-                helper,
-                run,
-            ),
+            pod: NodePod::new(&cluster, name),
             cluster,
             state: Mutex::new(state),
         }
@@ -103,13 +91,7 @@ impl Node {
         if self.specs.is_empty() {
             return Ok(BTreeMap::new());
         }
-        let ports = container_ports(&self.host, &self.specs);
-        let numbered = self.specs.iter().map(|spec| (spec, &ports[&spec.endpoint]));
-        let service = manifest::service(
-            &self.cluster.scope,
-            &self.host,
-            &numbered.collect::<Vec<_>>(),
-        );
+        let service = manifest::service(&self.cluster.scope, &self.host, &self.specs);
         let created: Service = self.cluster.create(service).await?;
         let address = created.spec.and_then(|spec| spec.cluster_ip);
         Ok(container_ports(&address.unwrap_or_default(), &self.specs))
@@ -144,11 +126,7 @@ impl Node {
             let local = forward.map_err(|error| {
                 format!("cannot listen for its port {port}: {}", in_one_line(&error))
             })?;
-            let address = Address {
-                host: local.ip().to_string(),
-                port: local.port(),
-                scheme: spec.scheme.into(),
-            };
+            let address = NodePort::at(local, spec.scheme).address;
             addresses.insert(spec.endpoint.clone(), address);
         }
         self.state.lock().addresses.clone_from(&addresses);
@@ -259,8 +237,7 @@ impl ContainerNode for Node {
             env: command.env,
             volumes: BTreeMap::from([(CONFIG, files), (DATA, data)]),
         };
-        let host = Some(&*self.host);
-        let mut pod = self.cluster.pod(&name, host, container)?;
+        let mut pod = self.cluster.pod(&name, Some(&self.host), container)?;
         tools.add_to(&mut pod);
         if !new_data.is_empty() {
             data::add_files(&mut pod, &mut secret, &new_data, &program, &tools)?;
@@ -297,8 +274,7 @@ impl ContainerNode for Node {
         self.remove_reader().await;
         let mut data = SavedData { claim, program };
         let copy = self.cluster.next_name("copy");
-        let copied = self.cluster.copy_data(&data, &copy);
-        copied.await?;
+        self.cluster.copy_data(&data, &copy).await?;
         data.claim = copy;
         match self.cluster.copies.insert(&label, &self.name, data) {
             Some(replaced) => self.remove_claim(&replaced.claim).await,
@@ -316,8 +292,7 @@ impl ContainerNode for Node {
         let data = self.cluster.copies.find(&label, &source)?;
         self.remove_reader().await;
         let restored = self.cluster.next_name(&self.host);
-        let copied = self.cluster.copy_data(&data, &restored);
-        copied.await?;
+        self.cluster.copy_data(&data, &restored).await?;
         self.state.lock().restored = Some(data.program);
         let replaced = std::mem::replace(&mut self.state.lock().claim, restored);
         self.remove_claim(&replaced).await

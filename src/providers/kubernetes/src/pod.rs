@@ -11,10 +11,7 @@ use std::{
 };
 
 use futures::{FutureExt as _, future::OptionFuture};
-use k8s_openapi::{
-    api::core::v1::{Event, Pod},
-    apimachinery::pkg::apis::meta::v1::Status,
-};
+use k8s_openapi::{api::core::v1::Pod, apimachinery::pkg::apis::meta::v1::Status};
 use kube::{
     Api,
     api::{AttachParams, LogParams},
@@ -29,11 +26,14 @@ use tracing::warn;
 use trellis_bootstrap::{
     DynError, LogTail,
     backend::{NodeProcess, NodeRun, RunEnd, Signal},
+    log_file,
 };
+use trellis_domain::NodeName;
 use trellis_macros::async_trait;
 
 use crate::{
     api::{self, CONTAINER, explain, failed, is_missing},
+    cluster::Cluster,
     download::download,
     events,
     forward::Target,
@@ -61,6 +61,7 @@ pub(crate) struct NodePod {
 }
 
 /// The pod of the last start.
+#[derive(Default)]
 struct Current {
     name: String,
     /// The claim with its data.
@@ -73,26 +74,15 @@ struct Current {
 }
 
 impl NodePod {
-    pub(crate) fn new(
-        api: Api<Pod>,
-        pods: Pods,
-        shell: &'static str,
-        helper: Option<Helper>,
-        run: NodeRun,
-    ) -> Arc<Self> {
+    pub(crate) fn new(cluster: &Cluster, node: &NodeName) -> Arc<Self> {
+        let network = cluster.network.as_ref();
         Arc::new(Self {
-            api,
-            pods,
-            shell,
-            helper,
-            current: Mutex::new(Current {
-                name: String::new(),
-                claim: String::new(),
-                tools: Tools::Own,
-                has_started: false,
-                is_deleted: false,
-            }),
-            run,
+            api: cluster.api(),
+            pods: cluster.pods.clone(),
+            shell: cluster.shell(),
+            helper: network.map(|network| Helper::new(network, &cluster.scope.anchor, node)),
+            current: Mutex::default(),
+            run: NodeRun::new(node.clone(), log_file(&cluster.logs, node)),
         })
     }
 
@@ -151,27 +141,14 @@ impl NodePod {
         if !self.run.is_running() || !self.pods.is_starting(&pod) {
             return None;
         }
-        let mut all = events::lines(&self.events(), &[&claim, &pod]).await;
-        all.push(format!(
-            "pod {pod} has not started: {}",
-            self.pods.obstacle(&pod)
-        ));
+        let mut all = events::lines(&self.api, &[&claim, &pod]).await;
+        let obstacle = self.pods.obstacle(&pod);
+        all.push(format!("pod {pod} has not started: {obstacle}"));
         let namespace = self.api.namespace().unwrap_or_default();
         Some(LogTail {
             source: format!("kubectl -n {namespace} get events"),
             lines: all.split_off(all.len().saturating_sub(lines)),
         })
-    }
-
-    fn events(&self) -> Api<Event> {
-        let namespace = self.api.namespace().unwrap_or_default();
-        Api::namespaced(self.api.clone().into_client(), namespace)
-    }
-
-    async fn disconnect_helper(&self) {
-        if let Some(helper) = &self.helper {
-            helper.disconnect().await;
-        }
     }
 
     /// Waits for the end of the pod, then reports it.
@@ -186,7 +163,9 @@ impl NodePod {
             }
         });
         let end = self.until_ended(&name).await;
-        self.disconnect_helper().await;
+        if let Some(helper) = &self.helper {
+            helper.disconnect().await;
+        }
         self.run.finish(end, log).await;
     }
 
@@ -204,7 +183,7 @@ impl NodePod {
             }
             return self.run.record_disruption(&end.status);
         };
-        let reason = events::with_warnings(&reason, &self.events(), &[pod]).await;
+        let reason = events::with_warnings(&reason, &self.api, &[pod]).await;
         // It must not start later.
         if let Err(error) = api::delete(&self.api, pod).await {
             warn!(node = %self.run.node(), pod, error = explain(&error), "cannot delete a pod");
@@ -215,10 +194,7 @@ impl NodePod {
     /// Copies the log until the pod has ended.
     async fn write_log(&self, pod: &str) -> io::Result<()> {
         const RETRY_AFTER: Duration = Duration::from_secs(1);
-        let begun = self.pods.until(pod, |state| match state {
-            PodState::Running(_) | PodState::Ended(_) | PodState::Removed(_) => Some(()),
-            _ => None,
-        });
+        let begun = self.pods.until(pod, |it| it.has_begun().then_some(()));
         begun.await;
         loop {
             let had_ended = self.pods.ended(pod).now_or_never().is_some();

@@ -106,11 +106,7 @@ impl Pods {
 
     /// Whether `pod` is still starting.
     pub(crate) fn is_starting(&self, pod: &str) -> bool {
-        let pods = self.0.borrow();
-        !matches!(
-            pods.get(pod),
-            Some(PodState::Running(_) | PodState::Ended(_) | PodState::Removed(_))
-        )
+        !self.0.borrow().get(pod).is_some_and(PodState::has_begun)
     }
 
     /// Why `pod` has not started, as far as its state tells.
@@ -157,10 +153,7 @@ impl Pods {
     fn set(&self, pod: String, state: PodState) {
         self.0.send_if_modified(|pods| {
             // The first end has the cause: a pod that is deleted after a crash has still crashed.
-            if matches!(
-                pods.get(&pod),
-                Some(PodState::Ended(_) | PodState::Removed(_))
-            ) {
+            if let Some(PodState::Ended(_) | PodState::Removed(_)) = pods.get(&pod) {
                 return false;
             }
             let is_new = pods.get(&pod) != Some(&state);
@@ -218,6 +211,11 @@ impl PodState {
             _ => Self::Removed(DELETED.to_owned()),
         }
     }
+
+    /// Whether it runs, or has ended.
+    pub(crate) fn has_begun(&self) -> bool {
+        matches!(self, Self::Running(_) | Self::Ended(_) | Self::Removed(_))
+    }
 }
 
 /// Why the cluster removes the pod, if it does.
@@ -228,6 +226,7 @@ fn removal(pod: &Pod, terminated: Option<&ContainerStateTerminated>) -> Option<S
     let has_failed = status.phase.as_deref() == Some("Failed");
     let mut conditions = status.conditions.iter().flatten();
     let target = conditions.find(|it| it.type_ == "DisruptionTarget" && it.status == "True");
+    let is_deleted = pod.metadata.deletion_timestamp.is_some();
     let reason = match (target, terminated) {
         (Some(target), _) => because(target.reason.as_deref(), target.message.as_deref()),
         _ if has_failed && status.reason.is_some() => {
@@ -235,23 +234,14 @@ fn removal(pod: &Pod, terminated: Option<&ContainerStateTerminated>) -> Option<S
         }
         // The machine has lost the container, as in a reboot.
         (_, Some(end))
-            if matches!(
-                end.reason.as_deref(),
-                Some("Unknown" | "ContainerStatusUnknown")
-            ) =>
+            if let Some("Unknown" | "ContainerStatusUnknown") = end.reason.as_deref() =>
         {
             because(end.reason.as_deref(), end.message.as_deref())
         }
-        _ => {
-            return pod
-                .metadata
-                .deletion_timestamp
-                .as_ref()
-                .map(|_| DELETED.to_owned());
-        }
+        _ => return is_deleted.then(|| DELETED.to_owned()),
     };
     // The condition alone only announces an eviction, which may be called off.
-    let has_begun = pod.metadata.deletion_timestamp.is_some() || has_failed || terminated.is_some();
+    let has_begun = is_deleted || has_failed || terminated.is_some();
     has_begun.then(|| format!("its pod was evicted ({reason})"))
 }
 
@@ -301,8 +291,7 @@ fn end(terminated: &ContainerStateTerminated) -> RunEnd {
 /// A reason of the cluster with its message.
 fn because(reason: Option<&str>, message: Option<&str>) -> String {
     let words = [reason, message].into_iter().flatten();
-    let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
-    words.join(": ")
+    readable::joined(words.filter(|word| !word.is_empty()), ": ")
 }
 
 #[cfg(test)]

@@ -38,10 +38,8 @@ pub(crate) fn apply(pod: &mut PodSpec) {
 fn move_home(container: &mut Container) {
     let variables = container.env.iter_mut().flatten();
     let home = variables.filter(|it| it.name == "HOME");
-    for folder in home
-        .map(|it| &mut it.value)
-        .chain([&mut container.working_dir])
-    {
+    let home = home.map(|it| &mut it.value);
+    for folder in home.chain([&mut container.working_dir]) {
         if folder.as_deref() == Some(HOME) {
             *folder = Some("/tmp".to_owned());
         }

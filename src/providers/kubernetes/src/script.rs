@@ -27,15 +27,6 @@ pub(crate) struct Script<'a> {
     pub(crate) volumes: BTreeMap<&'static str, Value>,
 }
 
-/// How long the pod of a script is awaited.
-#[derive(Clone, Copy)]
-pub(crate) enum Patience {
-    /// Until its first delay, and for this time at most.
-    Little(Duration),
-    /// Until its end, if it starts in time.
-    Full,
-}
-
 /// Why a script did not succeed.
 pub(crate) enum ScriptError {
     /// It has failed, or can never start.
@@ -46,16 +37,18 @@ pub(crate) enum ScriptError {
 
 impl Cluster {
     /// Runs `script` in the pod `name`, and deletes that.
+    ///
+    /// With `delay_max`, the pod is awaited only until its first delay, and for that time at most.
     pub(crate) async fn run(
         &self,
         name: &str,
         script: Script<'_>,
-        patience: Patience,
+        delay_max: Option<Duration>,
     ) -> Result<(), ScriptError> {
         let created = async { self.create_pod(self.script_pod(name, script)?).await };
         let created = created.await;
         created.map_err(|error| ScriptError::NotRun(error.to_string()))?;
-        let result = self.result(name, patience).await;
+        let result = self.result(name, delay_max).await;
         // After an error, the teardown removes it.
         let _ = api::delete(&self.api::<Pod>(), name).await;
         result
@@ -78,8 +71,8 @@ impl Cluster {
         Ok(pod)
     }
 
-    async fn result(&self, pod: &str, patience: Patience) -> Result<(), ScriptError> {
-        if let Patience::Little(within) = patience {
+    async fn result(&self, pod: &str, delay_max: Option<Duration>) -> Result<(), ScriptError> {
+        if let Some(within) = delay_max {
             let is_delayed = self.pods.until(pod, |state| match state {
                 PodState::Waiting | PodState::Running(_) => None,
                 PodState::Unscheduled(_) | PodState::Delayed(_) => Some(true),

@@ -30,9 +30,10 @@ exit 1
 "#;
 
 /// Where the tools of a container come from.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub(crate) enum Tools {
     /// Its image has them.
+    #[default]
     Own,
     /// They cannot be supplied, for this reason. Its image may have some of them.
     NotSupplied(String),

@@ -7,7 +7,7 @@ use trellis_docker::ContainerProgram;
 use super::{SOURCE, Tools};
 use crate::{
     cluster::Cluster,
-    script::{Patience, Script, ScriptError},
+    script::{Script, ScriptError},
 };
 
 /// The longest wait for a trial. Without its result, the tools are supplied, which suits every image.
@@ -60,7 +60,6 @@ impl Cluster {
             volumes: BTreeMap::new(),
         };
         let name = self.next_name("trial");
-        self.run(&name, script, Patience::Little(TRIAL_WITHIN))
-            .await
+        self.run(&name, script, Some(TRIAL_WITHIN)).await
     }
 }
