@@ -64,12 +64,6 @@ impl ObservationConfig {
         self.cancel = cancel;
         self
     }
-
-    /// The longest time that one cycle can take, unless it blocks its thread.
-    pub(crate) fn cycle_within(&self) -> Duration {
-        // Sources, `init` and `poll`.
-        self.poll_timeout.saturating_mul(3)
-    }
 }
 
 impl Default for ObservationConfig {

@@ -15,18 +15,12 @@ use crate::{
 /// Reads an observation. Cheap to clone; usable after the runtime has stopped.
 pub struct ObservationHandle<O: Observer> {
     pub(crate) shared: Arc<SharedOf<O>>,
-    cycle_within: Duration,
+    /// The longest time that one cycle can take, unless it blocks its thread.
+    pub(crate) cycle_within: Duration,
 }
 
 /// Current state.
 impl<O: Observer> ObservationHandle<O> {
-    pub(crate) fn new(shared: Arc<SharedOf<O>>, cycle_within: Duration) -> Self {
-        Self {
-            shared,
-            cycle_within,
-        }
-    }
-
     /// The name from the configuration.
     pub fn name(&self) -> &str {
         &self.shared.name
@@ -71,12 +65,14 @@ impl<O: Observer> ObservationHandle<O> {
 
     /// Reads all events after `cursor`, past and future.
     pub fn subscribe_from(&self, cursor: Cursor) -> Subscription<O> {
-        Subscription::new(Arc::clone(&self.shared), cursor)
+        let shared = Arc::clone(&self.shared);
+        Subscription { shared, cursor }
     }
 
     /// Reads the snapshots as they change.
     pub fn snapshots(&self) -> Snapshots<O> {
-        Snapshots::new(Arc::clone(&self.shared))
+        let shared = Arc::clone(&self.shared);
+        Snapshots { shared, seen: 0 }
     }
 }
 

@@ -69,7 +69,7 @@ impl<E> History<E> {
     /// The caller drops them after releasing its lock: an event's destructor is application code.
     #[must_use = "drop it outside of the lock"]
     pub(crate) fn publish(&mut self, events: Vec<E>) -> Vec<Arc<E>> {
-        self.end += as_count(events.len());
+        self.end += events.len() as u64;
         self.events.extend(events.into_iter().map(Arc::new));
         let excess = self.events.len().saturating_sub(self.entries_max);
         self.events.drain(..excess).collect()
@@ -77,7 +77,7 @@ impl<E> History<E> {
 
     /// The retained events after `cursor`, and the number of dropped ones.
     pub(crate) fn since(&self, cursor: Cursor) -> Backlog<E> {
-        let oldest = self.end - as_count(self.events.len());
+        let oldest = self.end - self.events.len() as u64;
         let read = usize::try_from(cursor.0.saturating_sub(oldest)).unwrap_or(usize::MAX);
         Backlog {
             events: self.events.iter().skip(read).cloned().collect(),
@@ -85,10 +85,6 @@ impl<E> History<E> {
             next: self.end(),
         }
     }
-}
-
-fn as_count(events: usize) -> u64 {
-    u64::try_from(events).expect("a count of values in memory fits into 64 bits")
 }
 
 #[cfg(test)]
@@ -193,7 +189,7 @@ mod tests {
                         let backlog = history.since(cursor);
                         assert_continues(cursor, &backlog);
                         let unseen = history.end - cursor.0;
-                        let lost = unseen.saturating_sub(as_count(entries_max));
+                        let lost = unseen.saturating_sub(entries_max as u64);
                         prop_assert_eq!(backlog.dropped, lost, "only the bound drops events");
                         readers[reader] = backlog.next;
                     }

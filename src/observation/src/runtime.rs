@@ -7,13 +7,8 @@ use tokio_util::sync::CancellationToken;
 use trellis_clock::timeout;
 
 use crate::{
-    config::ObservationConfig,
-    cycle::Cycles,
-    handle::ObservationHandle,
-    observer::Observer,
-    shared::{Shared, SharedOf},
-    source::SourceProvider,
-    status::StopReason,
+    config::ObservationConfig, cycle::Cycles, handle::ObservationHandle, observer::Observer,
+    shared::Shared, source::SourceProvider, status::StopReason,
 };
 
 /// How long a stopped loop may take to end. A cycle is dropped at its next await point; only one
@@ -25,7 +20,6 @@ const SHUTDOWN_WITHIN: Duration = Duration::from_secs(1);
 #[must_use = "dropping the runtime stops the observation"]
 pub struct ObservationRuntime<O: Observer> {
     handle: ObservationHandle<O>,
-    shared: Arc<SharedOf<O>>,
     cancel: CancellationToken,
     /// `None` once `shutdown` has taken it.
     task: Option<JoinHandle<()>>,
@@ -47,12 +41,15 @@ impl<O: Observer> ObservationRuntime<O> {
         let cancel = config.cancel.child_token();
         let name = config.name.clone();
         let shared = Arc::new(Shared::new(name, config.history_entries_max));
-        let handle = ObservationHandle::new(Arc::clone(&shared), config.cycle_within());
-        let cycles = Cycles::new(observer, provider, config, Arc::clone(&shared));
+        let handle = ObservationHandle {
+            shared: Arc::clone(&shared),
+            // Sources, `init` and `poll`.
+            cycle_within: config.poll_timeout.saturating_mul(3),
+        };
+        let cycles = Cycles::new(observer, provider, config, shared);
         let task = tokio::spawn(cycles.run(cancel.clone()));
         Self {
             handle,
-            shared,
             cancel,
             task: Some(task),
         }
@@ -75,7 +72,7 @@ impl<O: Observer> ObservationRuntime<O> {
         };
         if timeout(SHUTDOWN_WITHIN, &mut task).await.is_err() {
             task.abort();
-            let observation = self.shared.name.as_str();
+            let observation = self.handle.name();
             tracing::warn!(
                 observation,
                 "the observer blocks its thread; its task was left running"
@@ -84,7 +81,7 @@ impl<O: Observer> ObservationRuntime<O> {
     }
 
     fn stop(&self, reason: StopReason) {
-        self.shared.stop(reason);
+        self.handle.shared.stop(reason);
         self.cancel.cancel();
     }
 }

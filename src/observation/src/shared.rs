@@ -5,6 +5,7 @@
 use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
+use spin::{Yield, mutex::SpinMutex};
 use tokio::{
     sync::{Notify, watch},
     time::Instant,
@@ -13,7 +14,7 @@ use tokio::{
 use crate::{
     history::{Backlog, Cursor, History},
     observer::Observer,
-    snapshot::{LatestCell, Observed},
+    snapshot::Observed,
     status::{CycleFailure, CyclePhase, FailureKind, ObservationStatus, StopReason},
 };
 
@@ -32,7 +33,9 @@ pub(crate) struct Cycle {
 
 pub(crate) struct Shared<S, E> {
     pub(crate) name: String,
-    latest: LatestCell<S>,
+    /// A spin lock, because it is held only to increment a counter. It saves the second atomic exchange
+    /// of a std lock and keeps a read within twice the cost of an `Arc` clone (`cargo bench`).
+    latest: SpinMutex<Option<Arc<Observed<S>>>, Yield>,
     core: Mutex<Core<E>>,
     /// Wakes all waits, after each cycle and at the end.
     ticks: watch::Sender<()>,
@@ -71,7 +74,7 @@ impl<S, E> Shared<S, E> {
     pub(crate) fn new(name: String, history_entries_max: usize) -> Self {
         Self {
             name,
-            latest: LatestCell::new(),
+            latest: SpinMutex::new(None),
             core: Mutex::new(Core {
                 history: History::new(history_entries_max),
                 snapshots: 0,
@@ -131,13 +134,14 @@ impl<S, E> Shared<S, E> {
             Ok(snapshot) => {
                 core.failing = None;
                 core.snapshots += 1;
-                _replaced = self.latest.replace(Arc::new(Observed {
+                let observed = Arc::new(Observed {
                     snapshot,
                     version: core.snapshots,
                     cycle: cycle.number,
                     began_at: cycle.began_at,
                     taken_at: now,
-                }));
+                });
+                _replaced = self.latest.lock().replace(observed);
                 None
             }
             Err(failure) => Some(core.fail(failure)),
@@ -199,7 +203,7 @@ impl<S, E> Shared<S, E> {
 /// Used by the handles.
 impl<S, E> Shared<S, E> {
     pub(crate) fn latest(&self) -> Option<Arc<Observed<S>>> {
-        self.latest.get()
+        self.latest.lock().clone()
     }
 
     pub(crate) fn completed(&self) -> u64 {

@@ -12,15 +12,11 @@ use crate::{
 
 /// Reads the events of an observation from a cursor on.
 pub struct Subscription<O: Observer> {
-    shared: Arc<SharedOf<O>>,
-    cursor: Cursor,
+    pub(crate) shared: Arc<SharedOf<O>>,
+    pub(crate) cursor: Cursor,
 }
 
 impl<O: Observer> Subscription<O> {
-    pub(crate) fn new(shared: Arc<SharedOf<O>>, cursor: Cursor) -> Self {
-        Self { shared, cursor }
-    }
-
     /// Waits for events after the last read. `None` when the loop has stopped and all events were
     /// read. Has no deadline. Cancel-safe.
     pub async fn next(&mut self) -> Option<Backlog<O::Event>> {
@@ -38,15 +34,11 @@ impl<O: Observer> Subscription<O> {
 
 /// Reads the snapshots of an observation. It always returns the newest one and skips older ones.
 pub struct Snapshots<O: Observer> {
-    shared: Arc<SharedOf<O>>,
-    seen: u64,
+    pub(crate) shared: Arc<SharedOf<O>>,
+    pub(crate) seen: u64,
 }
 
 impl<O: Observer> Snapshots<O> {
-    pub(crate) fn new(shared: Arc<SharedOf<O>>) -> Self {
-        Self { shared, seen: 0 }
-    }
-
     /// Waits for a snapshot that is newer than the last returned one. `None` when the loop has
     /// stopped. Has no deadline. Cancel-safe.
     pub async fn changed(&mut self) -> Option<Arc<Observed<O::Snapshot>>> {
