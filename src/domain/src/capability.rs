@@ -4,8 +4,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::name::join;
-
 /// One kind of operation on a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -140,7 +138,7 @@ impl fmt::Display for CapabilitySet {
         if *self == Self::NONE {
             return f.write_str("nothing");
         }
-        f.write_str(&join(self.iter(), ", "))
+        f.write_str(&readable::joined(self.iter(), ", "))
     }
 }
 

@@ -6,7 +6,7 @@ use thiserror::Error;
 
 use crate::{
     ClusterContext, Endpoint, KindName, MergeError, NetworkIdentity, NodeHandle, NodeName,
-    NodeSighting, NodeState, PeerId, merge::merge, name::join,
+    NodeSighting, NodeState, PeerId, merge::merge,
 };
 
 /// An unknown node name; the message lists the known names.
@@ -23,7 +23,7 @@ fn known_nodes(names: &[NodeName]) -> String {
     if names.is_empty() {
         return "the inventory is empty".to_owned();
     }
-    format!("known nodes: {}", join(names, ", "))
+    format!("known nodes: {}", readable::joined(names, ", "))
 }
 
 /// A rejected change of the inventory.
@@ -125,12 +125,8 @@ impl NodeInventory {
     /// An unknown node.
     pub fn leave(&mut self, name: &NodeName) -> Result<(), InventoryError> {
         let node = self.node(name)?.clone();
-        let all = self
-            .sightings
-            .iter()
-            .filter(|s| !node.has_name(&s.name))
-            .cloned()
-            .collect();
+        let mut all = self.sightings.clone();
+        all.retain(|sighting| !node.has_name(&sighting.name));
         Ok(self.rebuild(all)?)
     }
 

@@ -65,7 +65,7 @@ impl FromStr for KindCounts {
 impl fmt::Display for KindCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let entries = self.0.iter().map(|(count, kind)| format!("{count} {kind}"));
-        f.write_str(&entries.collect::<Vec<_>>().join(" and "))
+        f.write_str(&readable::joined(entries, " and "))
     }
 }
 

@@ -8,9 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 
 use crate::{
-    CapabilitySet, ClusterContext, Credential, Endpoint, HostPort, NetworkIdentity,
-    NetworkMismatch, NodeIdentity, NodeName, NodeSighting, NodeState, Origin, Ownership, PeerId,
-    name, node::NodeFacts,
+    ClusterContext, Credential, Endpoint, HostPort, NetworkIdentity, NetworkMismatch, NodeIdentity,
+    NodeName, NodeSighting, NodeState, Origin, Ownership, PeerId, node::NodeFacts,
 };
 
 /// Contradicting sightings.
@@ -80,7 +79,7 @@ pub enum MergeError {
     /// Managed nodes that report one peer id.
     #[error(
         "{} are different nodes, but report the same id {id}; give each node its own key, or correct `identity.node` in the application file",
-        name::join(nodes, ", ")
+        readable::joined(nodes, ", ")
     )]
     SharedPeerId {
         /// The nodes.
@@ -91,7 +90,7 @@ pub enum MergeError {
     /// Managed nodes that are reached at one address.
     #[error(
         "{} are different nodes, but have the same address; give each node its own ports",
-        name::join(nodes, ", ")
+        readable::joined(nodes, ", ")
     )]
     SharedAddress {
         /// The nodes.
@@ -216,17 +215,9 @@ fn join(group: &[&NodeSighting], adopted: &BTreeSet<NodeName>) -> Result<NodeFac
         aliases,
         ownership: ownership(name, &identity, group, adopted)?,
         identity,
-        origins: group
-            .iter()
-            .map(|sighting| sighting.origin.clone())
-            .collect(),
-        capabilities: group.iter().fold(CapabilitySet::NONE, |set, sighting| {
-            set.union(sighting.capabilities)
-        }),
-        endpoints: group
-            .iter()
-            .flat_map(|sighting| sighting.endpoints.iter().cloned())
-            .collect(),
+        origins: group.iter().map(|it| it.origin.clone()).collect(),
+        capabilities: group.iter().flat_map(|it| it.capabilities.iter()).collect(),
+        endpoints: group.iter().flat_map(|it| it.endpoints.clone()).collect(),
         kind: None,
         context: ClusterContext::default(),
         credential: credential(name, group)?,
@@ -300,23 +291,16 @@ fn ownership(
     group: &[&NodeSighting],
     adopted: &BTreeSet<NodeName>,
 ) -> Result<Ownership, MergeError> {
+    let is_adopted = group.iter().any(|it| adopted.contains(&it.name));
     let first_as = |ownership| group.iter().filter(|s| s.ownership == ownership).min();
     match (first_as(Ownership::Owned), first_as(Ownership::Borrowed)) {
-        (Some(owned), Some(borrowed)) => {
-            if group
-                .iter()
-                .any(|sighting| adopted.contains(&sighting.name))
-            {
-                return Ok(Ownership::Owned);
-            }
-            Err(MergeError::OwnershipClash {
-                node: name.clone(),
-                identity: identity.clone(),
-                owned_by: owned.origin.clone(),
-                borrowed_from: borrowed.origin.clone(),
-            })
-        }
-        (Some(_), None) => Ok(Ownership::Owned),
+        (Some(owned), Some(borrowed)) if !is_adopted => Err(MergeError::OwnershipClash {
+            node: name.clone(),
+            identity: identity.clone(),
+            owned_by: owned.origin.clone(),
+            borrowed_from: borrowed.origin.clone(),
+        }),
+        (Some(_), _) => Ok(Ownership::Owned),
         (None, _) => Ok(Ownership::Borrowed),
     }
 }

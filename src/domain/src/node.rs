@@ -7,7 +7,7 @@ use thiserror::Error;
 
 use crate::{
     CapabilitySet, ClusterContext, Credential, Endpoint, HostPort, KindName, NetworkIdentity,
-    NodeName, Origin, Ownership, PeerId, name::join,
+    NodeName, Origin, Ownership, PeerId,
 };
 
 /// The identity of a node: two sightings with the same identity are one node.
@@ -184,10 +184,7 @@ impl NodeHandle {
 
     /// The first endpoint with this name.
     pub fn endpoint(&self, name: &str) -> Option<&Endpoint> {
-        self.inner
-            .endpoints
-            .iter()
-            .find(|endpoint| endpoint.name().as_str() == name)
+        self.endpoints.iter().find(|it| it.name().as_str() == name)
     }
 
     /// The first endpoint with this name.
@@ -201,15 +198,13 @@ impl NodeHandle {
 
     /// Whether the harness started it.
     pub fn is_managed(&self) -> bool {
-        self.inner
-            .origins
-            .iter()
-            .any(|origin| matches!(origin, Origin::Managed { .. }))
+        let is_managed = |origin| matches!(origin, &Origin::Managed { .. });
+        self.origins.iter().any(is_managed)
     }
 
     /// All its sources, for display.
     pub fn shown_origins(&self) -> String {
-        join(&self.origins, ", ")
+        readable::joined(&self.origins, ", ")
     }
 
     /// Whether `name` is its name or an alias.

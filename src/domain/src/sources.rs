@@ -9,9 +9,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::{
-    AppName, Credential, Endpoint, NodeName, OptIns, ReadinessPolicy, UnknownIdentity, name::join,
-};
+use crate::{AppName, Credential, Endpoint, NodeName, OptIns, ReadinessPolicy, UnknownIdentity};
 
 /// The default deadline for the nodes of a scenario to become ready.
 const READY_WITHIN: Duration = Duration::from_secs(30);
@@ -126,7 +124,7 @@ pub enum SourcesError {
     /// A connection to an unknown node.
     #[error(
         "{node} lists the peer {wanted}, which the scenario does not have; known nodes: {}",
-        join(known, ", ")
+        readable::joined(known, ", ")
     )]
     UnknownPeer {
         /// The node.
@@ -137,7 +135,7 @@ pub enum SourcesError {
         known: Vec<NodeName>,
     },
     /// Nodes that are each other's configured peers.
-    #[error("nodes wait for each other and none can start first: {}", join(nodes.iter().chain(nodes.first()), " -> "))]
+    #[error("nodes wait for each other and none can start first: {}", readable::joined(nodes.iter().chain(nodes.first()), " -> "))]
     Cycle {
         /// The nodes of the cycle; each waits for the next, and the last for the first.
         nodes: Vec<NodeName>,
@@ -187,11 +185,7 @@ impl ScenarioSources {
                 return Err(SourcesError::DuplicateName(name.clone()));
             }
         }
-        if let Some(node) = self
-            .external()
-            .iter()
-            .find(|node| node.endpoints.is_empty())
-        {
+        if let Some(node) = self.external().iter().find(|it| it.endpoints.is_empty()) {
             return Err(SourcesError::NoEndpoint(node.name.clone()));
         }
         let known = names.into_iter().cloned().collect::<Vec<_>>();
@@ -251,14 +245,8 @@ fn find_cycle(waiting: &BTreeMap<&NodeName, &ManagedNode>) -> Vec<NodeName> {
         if let Some(begin) = path.iter().position(|seen| *seen == name) {
             return path.split_off(begin);
         }
-        next = waiting
-            .get(&name)
-            .and_then(|node| {
-                node.named_peers()
-                    .iter()
-                    .find(|peer| waiting.contains_key(peer))
-            })
-            .cloned();
+        let peers = waiting[&name].named_peers();
+        next = peers.iter().find(|it| waiting.contains_key(it)).cloned();
         path.push(name);
     }
     path
