@@ -18,7 +18,7 @@ pub(crate) struct Arbiter {
 /// The nodes of one fault, from its injection until it is healed. Dropping it gives them back.
 #[derive(Debug)]
 pub(crate) struct Lease {
-    nodes: Vec<NodeName>,
+    pub(crate) nodes: Vec<NodeName>,
     _guards: Vec<OwnedMutexGuard<()>>,
 }
 
@@ -53,22 +53,13 @@ impl Arbiter {
 
     /// All nodes that a fault has asked for, when they are free. Cancel-safe.
     pub(crate) async fn all(&self) -> Lease {
-        let nodes: Vec<NodeName> = {
-            let locks = self.locks.lock();
-            locks.keys().cloned().collect()
-        };
+        let nodes: Vec<NodeName> = self.locks.lock().keys().cloned().collect();
         self.all_of(&nodes).await
     }
 
     fn lock_of(&self, node: &NodeName) -> Arc<NodeLock<()>> {
         let mut locks = self.locks.lock();
         Arc::clone(locks.entry(node.clone()).or_default())
-    }
-}
-
-impl Lease {
-    pub(crate) fn nodes(&self) -> &[NodeName] {
-        &self.nodes
     }
 }
 
@@ -89,11 +80,11 @@ mod tests {
         let (arbiter, nodes) = (Arbiter::default(), names(&["A", "B"]));
         let first = arbiter.one_of(&nodes, 1).await;
         let second = arbiter.one_of(&nodes, 1).await;
-        assert_eq!([first.nodes(), second.nodes()], [&nodes[1..], &nodes[..1]]);
+        assert_eq!([&*first.nodes, &*second.nodes], [&nodes[1..], &nodes[..1]]);
         let mut third = pin!(arbiter.one_of(&nodes, 1));
         assert!(third.as_mut().now_or_never().is_none());
         drop((first, second));
-        assert_eq!(third.await.nodes(), &nodes[1..]);
+        assert_eq!(third.await.nodes, &nodes[1..]);
     }
 
     #[tokio::test]
@@ -104,7 +95,7 @@ mod tests {
         assert!(all.as_mut().now_or_never().is_none());
         drop(single);
         assert!(arbiter.one_of(&nodes, 1).now_or_never().is_none());
-        assert_eq!(all.await.nodes(), nodes);
+        assert_eq!(all.await.nodes, nodes);
     }
 
     #[tokio::test]
@@ -118,6 +109,6 @@ mod tests {
         assert!(second.as_mut().now_or_never().is_none());
         drop(held);
         drop(first.now_or_never().unwrap());
-        assert_eq!(second.now_or_never().unwrap().nodes(), forward);
+        assert_eq!(second.now_or_never().unwrap().nodes, forward);
     }
 }

@@ -63,12 +63,8 @@ impl Deployment {
         let (file, line) = &scenario.location;
         let record = SingleScenario::begin(&run, &scenario.name, file, *line as usize);
         let folder = run.folder();
-        let mut plan = ClusterPlan::new(
-            folder.id().to_owned(),
-            scenario.spec.clone(),
-            app,
-            folder.path(),
-        );
+        let id = folder.id().to_owned();
+        let mut plan = ClusterPlan::new(id, scenario.spec.clone(), app, folder.path());
         let stated = scenario.app.ready_within();
         plan.spec.ready_within = stated.unwrap_or(plan.spec.ready_within);
         plan.dependencies = dependencies;
@@ -133,12 +129,8 @@ impl Deployment {
         if !failures.is_empty() {
             self.owned.collect().await;
         }
-        let problems = self
-            .owned
-            .release()
-            .await
-            .into_iter()
-            .map(StepError::environment);
+        let problems = self.owned.release().await;
+        let problems = problems.into_iter().map(StepError::environment);
         failures.extend(problems.map(|error| Failure::new("cleanup", error)));
         self.is_released = true;
         finish(&self.run, &self.record, failures);

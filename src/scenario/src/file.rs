@@ -98,26 +98,23 @@ impl ScenarioFile {
         let name = name.unwrap_or_else(|| stem.to_string_lossy().into_owned());
         let (nodes, shape) = (self.nodes, self.topology.clone());
         let mut scenario = Scenario::builder(name)
-            .described_in(self.path.display().to_string())
             .topology(Topology { nodes, shape })
             .application(app)
             .run_for(self.run_for);
+        scenario.location = (self.path.display().to_string(), 1);
         if let Some(kinds) = &self.kinds {
             scenario = scenario.kinds(&kinds.to_string());
         }
-        if let Some(seed) = self.seed {
-            scenario = scenario.seed(seed);
-        }
+        scenario.seed = self.seed;
         if let Err(error) = self.borrow(&mut scenario) {
             scenario.mistakes.push(error.to_string());
         }
         for (path, value) in &self.overrides.0 {
             scenario = scenario.override_config(path, value);
         }
-        let workloads = self.workloads.iter().cloned();
-        scenario = workloads.fold(scenario, |scenario, table| {
-            table.add_to(scenario, self.run_for)
-        });
+        for table in &self.workloads {
+            scenario = table.clone().add_to(scenario, self.run_for);
+        }
         let expectations = self.expectations.iter().cloned();
         expectations.fold(scenario, |scenario, table| table.add_to(scenario))
     }
@@ -136,13 +133,11 @@ impl ScenarioFile {
         if let Some(cluster) = &self.attach {
             let folder = self.path.parent().unwrap_or(Path::new(""));
             let attach = cluster.attach_spec(folder);
-            let credential = cluster
-                .credential
-                .as_ref()
-                .map(|source| source.read(folder, process_variable));
-            let credential = credential
-                .transpose()
-                .map_err(|error| failed(error, &attach.cluster))?;
+            let source = cluster.credential.as_ref();
+            let credential = source
+                .map(|it| it.read(folder, process_variable))
+                .transpose();
+            let credential = credential.map_err(|error| failed(error, &attach.cluster))?;
             scenario.attach = Some((attach, credential));
         }
         Ok(())

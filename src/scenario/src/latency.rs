@@ -203,12 +203,8 @@ impl Latencies {
     }
 
     pub(crate) fn waits_for(&self, node: NodeIndex) -> bool {
-        self.state
-            .lock()
-            .slots
-            .iter()
-            .flatten()
-            .any(|it| it.node == node)
+        let state = self.state.lock();
+        state.slots.iter().flatten().any(|it| it.node == node)
     }
 
     pub(crate) fn index_of(&self, node: &NodeName) -> NodeIndex {

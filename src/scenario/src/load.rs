@@ -60,11 +60,8 @@ impl Load {
     /// Runs all workloads, waits until all nodes are ready, and evaluates all expectations. Returns all failures.
     pub async fn run(&self, context: &Arc<Context>) -> Vec<Failure> {
         let mut failures = self.run_workloads(context).await;
-        match context
-            .interrupt
-            .run_until_cancelled(self.evaluate(context))
-            .await
-        {
+        let evaluated = self.evaluate(context);
+        match context.interrupt.run_until_cancelled(evaluated).await {
             Some(mut unmet) => {
                 // An invariant that ended the workloads reports the same breach again.
                 let known: Vec<String> = failures.iter().map(ToString::to_string).collect();
@@ -104,17 +101,12 @@ impl Load {
                 failures.extend(ended.err());
             }
         };
-        let within = STOP_WITHIN.max(
-            Excuses(&context.cluster.timeline().view())
-                .failover()
-                .saturating_mul(2),
-        );
+        let failover = Excuses(&context.cluster.timeline().view()).failover();
+        let within = STOP_WITHIN.max(failover.saturating_mul(2));
         // Workloads may wait for a first block, for their coins, and for inclusion.
-        let for_blocks = context
-            .chain
-            .as_ref()
-            .map(|it| it.blocks_within(1, Duration::ZERO).saturating_mul(3));
-        let within = within.max(for_blocks.unwrap_or_default());
+        let chain = context.chain.as_ref();
+        let for_block = chain.map_or_default(|it| it.blocks_within(1, Duration::ZERO));
+        let within = within.max(for_block.saturating_mul(3));
         if timeout(within, stopped).await.is_err() {
             let text = format!("it did not stop within {within:?}");
             let late = workloads.running.iter();
@@ -132,10 +124,8 @@ impl Load {
         let cluster = &context.cluster;
         let settled = cluster.await_ready(ReadinessPolicy::AllReady, SETTLE_WITHIN);
         if let Err(error) = settled.await {
-            failures.push(Failure::new(
-                "nodes after the workloads",
-                StepError::not_ready(error),
-            ));
+            let error = StepError::not_ready(error);
+            failures.push(Failure::new("nodes after the workloads", error));
         }
         let mut expectations: Vec<_> = self.expectations.iter().collect();
         expectations.sort_by_key(|expectation| expectation.is_evaluated_last());
@@ -181,11 +171,8 @@ impl Group {
 
     /// The result of the next task that ends; `None` when all have ended.
     async fn next(&mut self) -> Option<Result<(), Failure>> {
-        let (name, result) = self
-            .tasks
-            .join_next()
-            .await?
-            .expect("tasks catch their panics");
+        let ended = self.tasks.join_next().await?;
+        let (name, result) = ended.expect("tasks catch their panics");
         let index = self.running.iter().position(|running| *running == name);
         self.running.remove(index.expect("spawn listed the task"));
         Some(result.map_err(|error| Failure::new(name, error)))

@@ -58,7 +58,8 @@ impl Monitoring {
         let (sender, uptimes) = watch::channel(Uptimes::new());
         if let Some(folder) = &settings.scrape_targets {
             let file = folder.join(format!("{}.json", cluster.id()));
-            cluster.tasks().rewindable().spawn_to_end(
+            let tasks = cluster.tasks().rewindable();
+            tasks.spawn_to_end(
                 "scrape targets",
                 keep_targets(cluster.clone(), file, sender),
             );
@@ -82,13 +83,11 @@ impl Monitoring {
         if !link.path().contains("/d/") {
             link = NodeUrl::from(link).at("/d/trellis").expose();
         }
+        let from = self.began.saturating_sub(MARGIN);
         link.query_pairs_mut()
             .clear()
             .append_pair("var-cluster", self.cluster.id())
-            .append_pair(
-                "from",
-                &self.began.saturating_sub(MARGIN).as_millis().to_string(),
-            )
+            .append_pair("from", &from.as_millis().to_string())
             .append_pair("to", &(now() + MARGIN).as_millis().to_string());
         self.cluster.journal().note(format!("dashboard: {link}"));
         Some(link.into())
@@ -106,17 +105,13 @@ async fn keep_targets(cluster: Cluster, file: PathBuf, uptimes: watch::Sender<Up
         uptimes.send_modify(|uptimes| record_uptimes(uptimes, &nodes));
         let targets = targets(cluster.id(), &nodes);
         if let Err(error) = replace(&file, &json!(targets).to_string()) {
-            let text = format!(
-                "cannot write the scrape targets {}: {error}",
-                file.display()
-            );
+            let file = file.display();
+            let text = format!("cannot write the scrape targets {file}: {error}");
             cluster.journal().failed(VerdictKind::Environment, text);
             break;
         }
-        let changed = cluster
-            .tasks()
-            .token()
-            .run_until_cancelled(changes.changed());
+        let end = cluster.tasks().token();
+        let changed = end.run_until_cancelled(changes.changed());
         if !matches!(changed.await, Some(Ok(()))) {
             break;
         }

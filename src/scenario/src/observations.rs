@@ -78,14 +78,11 @@ impl Observations {
     /// Starts to observe `parts` of `cluster`, and the monitoring that `settings` ask for.
     pub fn start(cluster: &Cluster, parts: Observable, settings: &RunSettings) -> Self {
         let without_file = || FileApp::without_file(cluster.app().name().clone());
-        if let Some(within) = parts
-            .file
-            .as_ref()
-            .and_then(|it| it.file().failover_within())
-        {
+        let file = parts.file.as_ref().map(FileApp::file);
+        if let Some(within) = file.and_then(|it| it.failover_within()) {
             cluster.allow_failover(within);
         }
-        for text in parts.file.iter().flat_map(|it| it.file().dropped_checks()) {
+        for text in file.iter().flat_map(|it| it.dropped_checks()) {
             cluster.progress().note(&format!("note: {text}"));
             cluster.journal().note(text);
         }

@@ -94,12 +94,7 @@ impl ScenarioFailed {
 
 impl fmt::Display for ScenarioFailed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Report {
-            scenario,
-            seed,
-            folder,
-            ..
-        } = &self.report;
+        let Report { scenario, seed, .. } = &self.report;
         write!(f, "the scenario {scenario:?} failed (seed {seed}):")?;
         for failure in &self.failures {
             let failure = failure.to_string().replace('\n', "\n    ");
@@ -111,7 +106,7 @@ impl fmt::Display for ScenarioFailed {
         if let Some(link) = &self.report.dashboard {
             write!(f, "\n  dashboard: {link}")?;
         }
-        write!(f, "\n  logs and events: {}", folder.display())
+        write!(f, "\n  logs and events: {}", self.report.folder.display())
     }
 }
 

@@ -10,7 +10,7 @@ use std::{
 };
 
 use thiserror::Error;
-use trellis_bootstrap::AttachProvider;
+use trellis_bootstrap::{AttachProvider, PlannedOperation};
 use trellis_domain::{
     AttachSpec, Credential, ExternalNode, KindCounts, ManagedNode, NodeKinds, Operation,
     ScenarioSources, ScenarioSpec,
@@ -34,6 +34,7 @@ const FUNDS: u64 = 1_000_000;
 pub struct Scenario {
     pub(crate) name: String,
     /// The file and line that describe it.
+    /// The file and line for reports: a scenario file, or the caller of [`Scenario::builder`].
     pub(crate) location: (String, u32),
     pub(crate) app: ScenarioApp,
     pub(crate) spec: ScenarioSpec,
@@ -68,7 +69,7 @@ pub struct InvalidScenario {
 #[must_use]
 pub struct ScenarioBuilder {
     name: String,
-    location: (String, u32),
+    pub(crate) location: (String, u32),
     app: Option<ScenarioApp>,
     topology: Option<Topology>,
     kinds: Option<KindCounts>,
@@ -82,7 +83,7 @@ pub struct ScenarioBuilder {
     wallets: Option<u64>,
     required: Vec<Operation>,
     load: Load,
-    seed: Option<u64>,
+    pub(crate) seed: Option<u64>,
     target_dir: PathBuf,
 }
 
@@ -113,12 +114,6 @@ impl Scenario {
 }
 
 impl ScenarioBuilder {
-    /// Sets the file that describes the scenario, for reports; without it, that is the caller of [`Scenario::builder`].
-    pub(crate) fn described_in(mut self, file: String) -> Self {
-        self.location = (file, 1);
-        self
-    }
-
     /// Sets the nodes and their connections.
     pub fn topology(mut self, topology: Topology) -> Self {
         self.topology = Some(topology);
@@ -255,12 +250,10 @@ impl ScenarioBuilder {
             plan.file = Arc::clone(file.file());
         }
         // An error is reported by the deployment.
-        let dependencies = app.and_then(|app| app.dependencies().ok());
-        plan.dependencies = dependencies
-            .iter()
-            .flatten()
-            .flat_map(Dependency::nodes)
-            .collect();
+        let dependencies = app
+            .and_then(|app| app.dependencies().ok())
+            .unwrap_or_default();
+        plan.dependencies = dependencies.iter().flat_map(Dependency::nodes).collect();
         let needed = app.iter().flat_map(|app| app.all_needed());
         plan.needed = needed
             .map(|it| (it.nodes.cluster, it.nodes.names))
@@ -308,11 +301,8 @@ impl ScenarioBuilder {
     fn managed_nodes(&self, seed: u64) -> Vec<ManagedNode> {
         let borrows = self.attach.is_some() || !self.external.is_empty();
         let default = Topology::full_mesh(usize::from(!borrows));
-        let mut nodes = self
-            .topology
-            .as_ref()
-            .unwrap_or(&default)
-            .managed_nodes(seed);
+        let topology = self.topology.as_ref().unwrap_or(&default);
+        let mut nodes = topology.managed_nodes(seed);
         for node in &mut nodes {
             node.overrides.clone_from(&self.overrides);
         }
@@ -390,18 +380,18 @@ fn check_app(app: &ScenarioApp, plan: &mut Plan) {
         }
     }
     let capabilities = app.application().capabilities();
-    let refused = plan.operations.iter().filter(|planned| {
-        let needed = planned.operation.capability();
-        !capabilities.contains(needed)
-    });
-    let refused = refused.map(|planned| {
-        let name = app.name();
-        format!(
-            "{}: {name} does not support the operation `{}`",
-            planned.step, planned.operation
-        )
-    });
-    let mut refused: Vec<String> = refused.collect();
+    let name = app.name();
+    let mut refused = Vec::new();
+    for PlannedOperation {
+        step, operation, ..
+    } in &plan.operations
+    {
+        if !capabilities.contains(operation.capability()) {
+            refused.push(format!(
+                "{step}: {name} does not support the operation `{operation}`"
+            ));
+        }
+    }
     refused.dedup();
     plan.mistakes.extend(refused);
 }

@@ -71,10 +71,8 @@ impl WatchHost for Host {
 
     fn keep_trace(&self, value: String, node: NodeName, changes: Vec<Change>) {
         let aged = |(at, text): Change| {
-            (
-                at.elapsed().as_micros().try_into().unwrap_or(u64::MAX),
-                text,
-            )
+            let age_us = at.elapsed().as_micros().try_into();
+            (age_us.unwrap_or(u64::MAX), text)
         };
         self.0.journal().attach(ClusterEvent::Polled {
             value,
@@ -98,9 +96,8 @@ impl NodeValues {
             let inventory = needed.inventory().snapshot();
             let described = inventory.nodes().find_map(|node| app.needed_app(node));
             let without_file = || FileApp::without_file(needed.app().name().clone());
-            if let Some(within) = described
-                .as_ref()
-                .and_then(|it| it.file().failover_within())
+            if let Some(app) = &described
+                && let Some(within) = app.file().failover_within()
             {
                 needed.allow_failover(within);
             }

@@ -277,6 +277,10 @@ impl Context {
         journal.passed(expectation.to_string(), evidence);
     }
 
+    pub(crate) fn note(&self, text: String) {
+        self.cluster.journal().note(text);
+    }
+
     /// The measurements of all requests.
     pub fn latencies(&self) -> &Latencies {
         &self.latencies

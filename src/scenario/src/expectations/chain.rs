@@ -51,15 +51,12 @@ impl Expectation for Liveness {
     /// The chain may have stopped less than an interval ago.
     async fn evaluate(&self, context: &Context) -> StepResult {
         let mut first = None;
-        let grown = context.chain()?.confirm(
-            Witnesses::All,
-            "a block after the workloads",
-            self.0,
-            |view| {
-                view.best_head()
-                    .is_some_and(|best| best.height > *first.get_or_insert(best.height))
-            },
-        );
+        let goal = "a block after the workloads";
+        let chain = context.chain()?;
+        let grown = chain.confirm(Witnesses::All, goal, self.0, |view| {
+            view.best_head()
+                .is_some_and(|best| best.height > *first.get_or_insert(best.height))
+        });
         context.record_evidence(self, grown.await?);
         Ok(())
     }

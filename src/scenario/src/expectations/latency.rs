@@ -63,11 +63,8 @@ impl Latency {
 pub(super) fn unasked_target(context: &Context, evidence: &Evidence) -> Option<NodeName> {
     let left_out = evidence.left_out().map(|(node, _)| node);
     let asked: BTreeSet<&str> = evidence.sources().chain(left_out).collect();
-    let mut running = context
-        .cluster
-        .running()
-        .into_iter()
-        .map(|it| it.name().clone());
+    let running = context.cluster.running();
+    let mut running = running.iter().map(|it| it.name().clone());
     running.find(|node| !asked.contains(node.as_str()) && context.latencies().is_target(node))
 }
 

@@ -25,11 +25,8 @@ impl NoFailedRequest {
         let latencies = context.latencies();
         let tally = latencies.tally_until_failure().await;
         if tally.failed() > 0 {
-            let is_certain = tally.failed() > latencies.unknown();
-            return Err(StepError::of(
-                VerdictKind::of_unmet(is_certain),
-                describe(context, &tally),
-            ));
+            let kind = VerdictKind::of_unmet(tally.failed() > latencies.unknown());
+            return Err(StepError::of(kind, describe(context, &tally)));
         }
         let answers = tally.nodes.iter().map(|node| (&node.name, node.answered()));
         let evidence = Evidence::of_answers(answers, tally.duration);

@@ -123,14 +123,9 @@ impl Faults {
         } else {
             all.min()
         }?;
-        let rested = || {
-            nodes
-                .iter()
-                .filter(|it| left(it).is_zero())
-                .cloned()
-                .collect()
-        };
-        (wait.is_zero() || context.pause(wait).await).then(rested)
+        let has_waited = wait.is_zero() || context.pause(wait).await;
+        let rested = nodes.iter().filter(|it| left(it).is_zero());
+        has_waited.then(|| rested.cloned().collect())
     }
 
     fn nodes(&self, nodes: &[NodeName]) -> Vec<NodeName> {
@@ -225,15 +220,12 @@ impl Workload for Faults {
             if context.stop.is_cancelled() {
                 let text =
                     format!("{self}: other faults held its nodes until the workloads stopped");
-                context.cluster.journal().note(text);
+                context.note(text);
             }
+            let fault_of = |node| self.fault_of(context, node);
             let faults = match fixed {
                 Some(fault) => vec![Box::new(fault) as _],
-                None => lease
-                    .nodes()
-                    .iter()
-                    .map(|it| self.fault_of(context, it))
-                    .collect(),
+                None => lease.nodes.iter().map(fault_of).collect(),
             };
             let stage = Stage {
                 faults,
@@ -244,7 +236,7 @@ impl Workload for Faults {
                 context.pause(it).map(|_| Ok(()))
             })
             .await?;
-            healed.extend(lease.nodes().iter().map(|it| (it.clone(), Instant::now())));
+            healed.extend(lease.nodes.iter().map(|it| (it.clone(), Instant::now())));
             drop(lease);
             has_happened = true;
         }

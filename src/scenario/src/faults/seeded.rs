@@ -169,10 +169,8 @@ impl Round {
                 && !first.is_alone()
                 && !it.is_alone()
         };
-        let mut kinds: Vec<_> = [first]
-            .into_iter()
-            .chain(second.filter(is_possible))
-            .collect();
+        let mut kinds = vec![first];
+        kinds.extend(second.filter(is_possible));
         kinds.sort();
         let faults = kinds.iter().enumerate().map(|(index, kind)| {
             let splits = *kind == FaultKind::Partitions && nodes.len() >= 4 && random.u8(..3) == 0;
@@ -181,25 +179,19 @@ impl Round {
                 // Two followers may exchange no packet.
                 role = role.min(victims.roles.len().saturating_sub(1));
             }
+            let half = 0..victims_max.min(nodes.len() / 2);
             let is_last = index + 1 == kinds.len();
+            let lasting = if is_last {
+                LASTING_MS
+            } else {
+                OVERLAP_AFTER_MS
+            };
             Planned {
                 kind: *kind,
-                nodes: nodes[if splits {
-                    0..victims_max.min(nodes.len() / 2)
-                } else {
-                    index..index + 1
-                }]
-                .to_vec(),
+                nodes: nodes[if splits { half } else { index..index + 1 }].to_vec(),
                 peer: nodes.get(1).filter(|_| kind.has_peer()).cloned(),
                 role: victims.roles.get(role).copied().filter(|_| !splits),
-                lasting_ms: tenths(
-                    random,
-                    if is_last {
-                        LASTING_MS
-                    } else {
-                        OVERLAP_AFTER_MS
-                    },
-                ),
+                lasting_ms: tenths(random, lasting),
                 variant: (victims.variants.get(kind))
                     .and_then(|variants| random.choice(variants).cloned())
                     .unwrap_or_default(),
@@ -225,26 +217,19 @@ impl Round {
 
     /// The steps that heal it, in that order: a node may need the others to become ready.
     fn healing(&self) -> Vec<String> {
-        let faults = self.faults.iter();
-        let mut steps: Vec<_> = faults
-            .filter_map(|fault| {
-                let needs_name = self.names_victim_of(fault);
-                fault
-                    .kind
-                    .healing_step(&fault.names(), needs_name, &fault.variant)
-            })
-            .collect();
+        let step = |it: &Planned| {
+            let needs_name = self.names_victim_of(it);
+            it.kind.healing_step(&it.names(), needs_name, &it.variant)
+        };
+        let mut steps: Vec<_> = self.faults.iter().filter_map(step).collect();
         steps.dedup();
         steps
     }
 
     /// Whether its scope names a node of `fault`.
     fn names_victim_of(&self, fault: &Planned) -> bool {
-        fault
-            .nodes
-            .iter()
-            .chain(&fault.peer)
-            .any(|node| self.scope.names(node))
+        let mut ends = fault.nodes.iter().chain(&fault.peer);
+        ends.any(|node| self.scope.names(node))
     }
 
     fn duration_ms(&self) -> u64 {
@@ -264,8 +249,7 @@ impl Planned {
 
 /// Nodes as a step names them.
 fn names(nodes: &[NodeName]) -> String {
-    let nodes = nodes.iter().map(|it| format!("\"{it}\""));
-    nodes.collect::<Vec<_>>().join(", ")
+    readable::joined(nodes.iter().map(|it| format!("\"{it}\"")), ", ")
 }
 
 impl fmt::Display for Schedule {
@@ -295,11 +279,8 @@ impl fmt::Display for Round {
             } else {
                 writeln!(f, "And {}", fault.kind.step(&victim, &peer, &fault.variant))?;
             }
-            writeln!(
-                f,
-                "And the cluster runs for {} s",
-                seconds(fault.lasting_ms)
-            )?;
+            let lasting = seconds(fault.lasting_ms);
+            writeln!(f, "And the cluster runs for {lasting} s")?;
         }
         let mut healing = self.healing().into_iter();
         healing.try_for_each(|step| writeln!(f, "And {step}"))

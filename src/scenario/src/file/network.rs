@@ -54,10 +54,8 @@ enum FaultName {
 
 impl NetworkTable {
     pub(super) fn add_to(mut self, mut scenario: ScenarioBuilder) -> ScenarioBuilder {
-        match self
-            .take_workload()
-            .and_then(|it| self.check_taken().map(|()| it))
-        {
+        let workload = self.take_workload();
+        match workload.and_then(|it| self.check_taken().map(|()| it)) {
             Ok(workload) => return scenario.workload(workload.sparing(self.sparing)),
             Err(mistake) => {
                 let fault = format!("{:?}", self.fault).to_lowercase();
@@ -73,18 +71,14 @@ impl NetworkTable {
         let (every, lasting) = (self.every.clone(), self.lasting);
         let repeating = |fault| NetworkFaults::repeating(every.clone(), lasting, fault);
         let impairment = match self.fault {
-            FaultName::Isolate => {
-                let fixed = self.node.take().map(NetworkFault::Isolate).map(repeating);
-                return Ok(fixed.unwrap_or_else(|| NetworkFaults::isolations(every, lasting)));
+            FaultName::Isolate if let Some(node) = self.node.take() => {
+                return Ok(repeating(NetworkFault::Isolate(node)));
             }
-            FaultName::Partition => {
-                let fixed = self
-                    .groups
-                    .take()
-                    .map(NetworkFault::Partition)
-                    .map(repeating);
-                return Ok(fixed.unwrap_or_else(|| NetworkFaults::partitions(every, lasting)));
+            FaultName::Isolate => return Ok(NetworkFaults::isolations(every, lasting)),
+            FaultName::Partition if let Some(groups) = self.groups.take() => {
+                return Ok(repeating(NetworkFault::Partition(groups)));
             }
+            FaultName::Partition => return Ok(NetworkFaults::partitions(every, lasting)),
             FaultName::Cut => {
                 let (from, to) = (take(&mut self.from, "from")?, take(&mut self.to, "to")?);
                 return Ok(repeating(NetworkFault::Cut { from, to }));

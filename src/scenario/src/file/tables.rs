@@ -227,28 +227,17 @@ impl WorkloadTable {
             Self::Transactions(table) => scenario.workload(table.apply(Clients::with_transactions)),
             Self::Logs {
                 clients,
-                logs: keys,
+                logs,
                 give_up_after,
-            } => {
-                let table = ClientsTable {
-                    clients,
-                    keys,
-                    give_up_after,
-                };
-                scenario.workload(table.apply(Clients::with_logs))
-            }
+            } => scenario.workload(limited(Clients::with_logs(clients, logs), give_up_after)),
             Self::Queues {
                 clients,
-                queues: keys,
+                queues,
                 give_up_after,
-            } => scenario.workload(
-                ClientsTable {
-                    clients,
-                    keys,
-                    give_up_after,
-                }
-                .apply(Clients::with_queues),
-            ),
+            } => scenario.workload(limited(
+                Clients::with_queues(clients, queues),
+                give_up_after,
+            )),
             Self::RandomFaults {
                 faults,
                 including,
@@ -289,10 +278,12 @@ impl WorkloadTable {
 
 impl ClientsTable {
     fn apply(self, clients: fn(usize, usize) -> Clients) -> Clients {
-        let clients = clients(self.clients, self.keys);
-        let limit = self.give_up_after;
-        limit.map_or(clients, |it| clients.giving_up_after(it))
+        limited(clients(self.clients, self.keys), self.give_up_after)
     }
+}
+
+fn limited(clients: Clients, give_up_after: Option<Duration>) -> Clients {
+    give_up_after.map_or(clients, |it| clients.giving_up_after(it))
 }
 
 impl FaultTable {
@@ -375,12 +366,10 @@ pub(super) fn interval<'de, D: Deserializer<'de>>(
 ) -> Result<Range<Duration>, D::Error> {
     let text = String::deserialize(deserializer)?;
     let (start, end) = text.split_once("..").unwrap_or((&text, &text));
-    let both = humantime::parse_duration(start).and_then(|start| {
-        let end = humantime::parse_duration(end)?;
-        Ok(start..end)
-    });
-    let interval = both
-        .ok()
-        .filter(|it| it.start <= it.end && !it.end.is_zero());
-    interval.ok_or_else(|| D::Error::custom("expected an interval such as \"10s..30s\""))
+    match [start, end].map(humantime::parse_duration) {
+        [Ok(start), Ok(end)] if start <= end && !end.is_zero() => Ok(start..end),
+        _ => Err(D::Error::custom(
+            "expected an interval such as \"10s..30s\"",
+        )),
+    }
 }

@@ -72,12 +72,8 @@ impl Entry {
 
     /// Whether stalls of the harness can explain that there was no answer `within` this time.
     pub(crate) fn is_excused(&self, within: Duration) -> bool {
-        self.latencies
-            .state
-            .lock()
-            .lag
-            .excuse(self.mark, Instant::now())
-            >= within
+        let state = self.latencies.state.lock();
+        state.lag.excuse(self.mark, Instant::now()) >= within
     }
 
     /// Completes the request: it was answered with a success, or has failed.

@@ -251,11 +251,7 @@ impl NodeTally {
         ];
         let counts = counts.iter().filter(|(count, _)| *count > 0);
         let counts: Vec<_> = counts.map(|(n, state)| format!("{n} {state}")).collect();
-        format!(
-            "{}: {}, of {}",
-            self.name,
-            counts.join(", "),
-            self.due() - self.unknown
-        )
+        let known = self.due() - self.unknown;
+        format!("{}: {}, of {known}", self.name, counts.join(", "))
     }
 }

@@ -171,7 +171,7 @@ impl Delivery {
 
     /// A success after the last failure.
     pub(super) fn after_failures(&self) -> Recovery {
-        Recovery::since(self.ledger.lock().last_failure_us())
+        Recovery::since(self.ledger.lock().last_failure_us)
     }
 
     /// Waits until fault workloads have healed their nodes. Then calls `attempt` for each success that is still missing, with its node if that matters.
@@ -257,10 +257,8 @@ impl Delivery {
     fn refuse_hidden_outage(&self, recovery: Recovery) -> StepResult {
         let (view, ledger) = (self.timeline.view(), self.ledger.lock());
         if let Some(outage) = ledger.unsettled(&view, recovery) {
-            return Err(outage
-                .error
-                .clone()
-                .within("before a fault that has not ended"));
+            let error = outage.error.clone();
+            return Err(error.within("before a fault that has not ended"));
         }
         let (node, length) = match ledger.hidden_outage(&view) {
             Some((node, length)) if node.is_none() || recovery.is_of_each_node => (node, length),
@@ -354,9 +352,7 @@ impl Delivery {
     fn counts(&self) -> (u64, u64) {
         let may_keep_failing = self.latencies.may_keep_failing();
         let (view, ledger) = (self.timeline.view(), self.ledger.lock());
-        (
-            ledger.succeeded(),
-            ledger.unexplained(&view, may_keep_failing),
-        )
+        let unexplained = ledger.unexplained(&view, may_keep_failing);
+        (ledger.succeeded, unexplained)
     }
 }

@@ -78,12 +78,8 @@ impl Workload for Clients {
             None if self.kind != ClientKind::Keys && plan.history.has_port => {}
             _ => plan.require_kv(self),
         }
-        if plan
-            .history
-            .clients
-            .replace(self.kind)
-            .is_some_and(|it| it != self.kind)
-        {
+        let other = plan.history.clients.replace(self.kind);
+        if other.is_some_and(|it| it != self.kind) {
             plan.refuse(format!(
                 "{self}: other clients need a scenario of their own"
             ));
@@ -166,11 +162,8 @@ impl Expectation for Isolated {
     }
 
     async fn evaluate(&self, context: &Context) -> StepResult {
-        let evidence = context
-            .kv()?
-            .confirm_isolation(self.0, EVIDENCE_WITHIN)
-            .await?;
-        context.record_evidence(self, evidence);
+        let confirmed = context.kv()?.confirm_isolation(self.0, EVIDENCE_WITHIN);
+        context.record_evidence(self, confirmed.await?);
         Ok(())
     }
 }
@@ -199,12 +192,11 @@ impl ConsistentLogs {
 
 impl fmt::Display for ConsistentLogs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let more = if self.allows_doubles {
-            ""
-        } else {
-            ", and no message is doubled"
-        };
-        write!(f, "the logs are consistent{more}")
+        f.write_str("the logs are consistent")?;
+        if !self.allows_doubles {
+            f.write_str(", and no message is doubled")?;
+        }
+        Ok(())
     }
 }
 
@@ -273,11 +265,8 @@ impl Expectation for Shows {
     }
 
     async fn evaluate(&self, context: &Context) -> StepResult {
-        let evidence = context
-            .kv()?
-            .confirm_anomaly(self.0, EVIDENCE_WITHIN)
-            .await?;
-        context.record_evidence(self, evidence);
+        let confirmed = context.kv()?.confirm_anomaly(self.0, EVIDENCE_WITHIN);
+        context.record_evidence(self, confirmed.await?);
         Ok(())
     }
 }

@@ -147,7 +147,7 @@ impl Workload for Inscriptions {
                 "more than half failed or were not sent, and no fault explains it ({counts}); lower the rates"
             )
         } else {
-            context.cluster.journal().note(format!("{self}: {counts}"));
+            context.note(format!("{self}: {counts}"));
             self.confirm_included(context, &sent.ids).await?;
             return delivery.confirm(context, recovery, inscribe).await;
         };
@@ -247,14 +247,11 @@ impl Inscriptions {
             }
             Err(error) => Absent::Transactions(ids).blame(chain, error),
         };
-        let listed = lost
-            .iter()
-            .take(LISTED_MAX)
-            .map(|(id, inclusion)| match inclusion {
-                Some(inclusion) => format!("\n  {id}: {inclusion}"),
-                None => format!("\n  {id}: unknown"),
-            });
-        let listed: String = listed.collect();
+        let line = |(id, inclusion): &(TxId, Option<Inclusion>)| match inclusion {
+            Some(inclusion) => format!("\n  {id}: {inclusion}"),
+            None => format!("\n  {id}: unknown"),
+        };
+        let listed: String = lost.iter().take(LISTED_MAX).map(line).collect();
         Err(error.with_text(format!("{error}\n{} are not included:{listed}", lost.len())))
     }
 }

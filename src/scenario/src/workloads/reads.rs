@@ -72,8 +72,7 @@ impl Workload for Reads {
             for key in keys.into_inner() {
                 kv.check_linearizable(Some(&key))?;
             }
-            let journal = context.cluster.journal();
-            journal.note(format!("{self}: {answered} answered, none stale"));
+            context.note(format!("{self}: {answered} answered, none stale"));
             return Ok(());
         };
         let cause = last_error.unwrap_or_else(|| "a write was not acknowledged".to_owned());

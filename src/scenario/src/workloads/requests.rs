@@ -219,10 +219,8 @@ impl Requests {
             let targets = clients.into_iter().map(|client| {
                 let node = context.latencies().index_of(client.node().name());
                 let (request, connections) = (Arc::clone(&request), Arc::clone(&connections));
-                (
-                    node,
-                    RepeatedRequest::new(client, request, connections).into(),
-                )
+                let request = RepeatedRequest::new(client, request, connections);
+                (node, request.into())
             });
             targets.collect()
         };
@@ -254,13 +252,9 @@ impl Requests {
             }
         };
         let attempt = |node| {
-            probe_any(
-                find_targets(),
-                node,
-                context.latencies().answer_within(),
-                &delivery,
-                naming.as_deref(),
-            )
+            let targets = find_targets();
+            let within = context.latencies().answer_within();
+            probe_any(targets, node, within, &delivery, naming.as_deref())
         };
         let stopped = async {
             stop.cancelled().await;
@@ -297,16 +291,16 @@ impl Requests {
     fn report(&self, context: &Context, remarks: Remarks, is_doubtful: bool) {
         let cluster = &context.cluster;
         let doubt = is_doubtful.then(|| TAKEN_FOR_DATA.to_owned());
+        let shown = || doubt.iter().chain(&remarks.without_success);
         for note in remarks
             .skipped
             .iter()
-            .chain(&doubt)
-            .chain(&remarks.without_success)
+            .chain(shown())
             .chain(&remarks.failures)
         {
             cluster.journal().note(format!("{self}: {note}"));
         }
-        for note in doubt.iter().chain(&remarks.without_success) {
+        for note in shown() {
             cluster.progress().note(&format!("note: {self}: {note}"));
         }
     }
@@ -337,12 +331,8 @@ impl Requests {
     }
 
     fn parsed_request(&self, file: &AppFile) -> Result<Request, String> {
-        for text in self
-            .headers
-            .values()
-            .chain(&self.body)
-            .chain([&self.request])
-        {
+        let texts = self.headers.values().chain(&self.body);
+        for text in texts.chain([&self.request]) {
             check_functions(text)?;
         }
         let mut request = match &self.prepared {

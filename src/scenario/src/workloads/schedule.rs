@@ -13,7 +13,8 @@ const BURST_MAX: u64 = 100;
 pub(super) struct Schedule {
     start: Instant,
     per_second: u32,
-    taken: u64,
+    /// The number of operations that were taken.
+    pub(super) taken: u64,
 }
 
 impl Schedule {
@@ -47,11 +48,6 @@ impl Schedule {
         let rate = u64::from(self.per_second);
         let burst_max = BURST_MAX.clamp(rate / 10, rate);
         self.backlog(now).saturating_sub(burst_max)
-    }
-
-    /// The number of operations that were taken.
-    pub(super) fn taken(&self) -> u64 {
-        self.taken
     }
 
     /// Takes `count` operations, and returns when the first of them was due.

@@ -244,10 +244,11 @@ impl Sender {
                 if self.job.mode == Mode::Workload || self.answered > 0 {
                     self.job.delivery.fail(Some(&node), 1, due);
                 }
-                self.failed
+                let (count, _) = self
+                    .failed
                     .entry(node)
-                    .or_insert_with(|| (0, error.clone()))
-                    .0 += 1;
+                    .or_insert_with(|| (0, error.clone()));
+                *count += 1;
                 self.last_error = Some(error);
             }
             Err(Failed::Harness { error }) => {
@@ -274,7 +275,7 @@ impl Sender {
     }
 
     fn judge(&self) -> StepResult<Remarks> {
-        let (due, skipped) = (self.schedule.taken(), self.skipped);
+        let (due, skipped) = (self.schedule.taken, self.skipped);
         let mut lines = Vec::new();
         let is_kept = Share::from_percent(KEPT_PERCENT_MIN).is_met(due - skipped, due);
         if !is_kept {
@@ -289,11 +290,8 @@ impl Sender {
             lines.extend(self.describe_failures(required));
         }
         if !lines.is_empty() {
-            let may_be_met = |skipped| {
-                self.job
-                    .delivery
-                    .may_be_met(required, self.unknown, skipped)
-            };
+            let delivery = &self.job.delivery;
+            let may_be_met = |skipped| delivery.may_be_met(required, self.unknown, skipped);
             let kind = match (is_kept, self.answered) {
                 (true, 0) => self.job.blame.lock().kind(),
                 (true, _) if may_be_met(0) => VerdictKind::Inconclusive,
@@ -326,17 +324,13 @@ impl Sender {
         let mut seen = BTreeMap::new();
         for (index, request) in &*self.job.targets.borrow() {
             if !self.in_flight.is_empty() && self.job.latencies.waits_for(*index) {
-                seen.insert(
-                    request.client().node().name().clone(),
-                    "it has not answered".to_owned(),
-                );
+                let node = request.client().node().name();
+                seen.insert(node.clone(), "it has not answered".to_owned());
             }
         }
         for (node, (count, error)) in &self.failed {
-            seen.insert(
-                node.clone(),
-                format!("{count} failed; the first error: {error}"),
-            );
+            let text = format!("{count} failed; the first error: {error}");
+            seen.insert(node.clone(), text);
         }
         seen.retain(|node, _| !self.job.delivery.has_success_of(node));
         seen.iter()
@@ -349,7 +343,7 @@ impl Sender {
         let mut lines = vec![if answered == 0 {
             "no request was answered with a success".to_owned()
         } else {
-            let due = self.schedule.taken() - self.skipped;
+            let due = self.schedule.taken - self.skipped;
             format!(
                 "only {answered} of {due} requests were answered with a success; at least {required} must be, apart from those whose failure a fault explains"
             )

@@ -200,10 +200,8 @@ impl Transfers {
         // Unless a payment was accepted after the last fault, the wallets try in turn until one is.
         let pay = |_| {
             let from = turn.fetch_add(1, Ordering::Relaxed) % payers;
-            let output = [(
-                wallets[(from + 1) % wallets.len()].owner.clone(),
-                self.value,
-            )];
+            let to = (from + 1) % wallets.len();
+            let output = [(wallets[to].owner.clone(), self.value)];
             async move { chain.pay(&wallets[from], &output, TURN).await }
         };
         let recovery = Recovery {
@@ -221,12 +219,8 @@ impl Transfers {
         let counts = format!("{accepted} accepted, {failed} failed, {unsent} not sent");
         let reason = last_error
             .as_ref()
-            .map(|it| format!("; the last error: {it}"));
-        let reason = reason.unwrap_or_default();
-        context
-            .cluster
-            .journal()
-            .note(format!("{self}: {counts}{reason}"));
+            .map_or_default(|it| format!("; the last error: {it}"));
+        context.note(format!("{self}: {counts}{reason}"));
         let problem = match accepted {
             0 if failed == 0 => "no transfer was sent: there was no new block".to_owned(),
             0 => "no transfer was accepted".to_owned(),
@@ -277,12 +271,12 @@ impl Transfers {
         payers: usize,
         delivery: &Delivery,
     ) -> StepResult<Payments> {
+        let chain = context.chain()?;
         let within = if self.has_conflicts {
             CONTESTED_WITHIN
         } else {
-            context.chain()?.included_within()
+            chain.included_within()
         };
-        let chain = context.chain()?;
         let mut random = context.random(self);
         let mut payments = Payments::default();
         let mut queue = Queue::new(self.rate);
@@ -299,10 +293,7 @@ impl Transfers {
                     Err(error) => {
                         payments.failed += 1;
                         if payments.failed <= REASONS_MAX {
-                            context
-                                .cluster
-                                .journal()
-                                .note(format!("a transfer failed: {error}"));
+                            context.note(format!("a transfer failed: {error}"));
                         }
                         payments.last_error = Some(error);
                         delivery.fail(None, 1, due);

@@ -59,14 +59,12 @@ impl Workload for Writes {
             acknowledged,
             failed,
         } = *counted.borrow();
-        let journal = context.cluster.journal();
-        journal.note(format!(
+        context.note(format!(
             "{self}: {acknowledged} acknowledged, {failed} failed"
         ));
         if acknowledged == 0 {
-            return Err(
-                kv.too_few_successes(began, format!("no write was acknowledged; {failed} failed"))
-            );
+            let problem = format!("no write was acknowledged; {failed} failed");
+            return Err(kv.too_few_successes(began, problem));
         }
         if !delivery.is_met(Share::HALF) {
             return Err(kv.too_few_successes(began,

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use serde::{Deserialize, Serialize};
-use trellis_domain::{NodeHandle, NodeName, NodeState};
+use trellis_domain::{NodeHandle, NodeName};
 use trellis_network::NetworkFault;
 use trellis_report::Fact;
 use trellis_runtime::{Cluster, Fault};
@@ -48,10 +48,8 @@ impl Schedule {
     ) -> StepResult<Self> {
         Self::check(kinds, duration).map_err(StepError::mistake)?;
         let (nodes, file) = (available(&context.cluster), context.values().file());
-        let changes_voters = context
-            .kv
-            .as_ref()
-            .is_some_and(|kv| kv.has(KvFeature::Membership));
+        let kv = context.kv.as_ref();
+        let changes_voters = kv.is_some_and(|kv| kv.has(KvFeature::Membership));
         for kind in kinds {
             let checked = scope
                 .check_nodes(*kind, nodes.len())
@@ -59,13 +57,8 @@ impl Schedule {
             checked.map_err(StepError::mistake)?;
         }
         // A borrowed node may have a role, and is never changed.
-        let is_all_managed = context
-            .cluster
-            .inventory()
-            .snapshot()
-            .nodes()
-            .all(NodeHandle::is_managed);
-        let kv = context.kv.as_ref();
+        let inventory = context.cluster.inventory().snapshot();
+        let is_all_managed = inventory.nodes().all(NodeHandle::is_managed);
         let kv = kv.filter(|kv| is_all_managed && kv.has(KvFeature::Leader));
         let roles: &[Role] = match kv.map_or(0, |kv| kv.running().len()) {
             0 | 1 => &[],
@@ -105,7 +98,7 @@ impl Round {
         let goal = format!("round {position} of the random faults");
         let baseline = self.traffic_baseline(cluster).await?;
         wait(context, &goal, Duration::from_millis(self.quiet_ms)).await?;
-        let nodes = managed(cluster, |_| true);
+        let nodes = cluster.our_nodes();
         let leased = [&nodes, self.scope.named()].concat();
         let lease = context.arbiter.all_of(&leased);
         let Some(_lease) = context.stop.run_until_cancelled(lease).await else {
@@ -207,10 +200,8 @@ impl Round {
         let replicas = kv.running();
         let role_of = |node: &NodeName| match leader.as_ref()? {
             leader if leader == node => Some(Role::Leader),
-            _ => replicas
-                .iter()
-                .find(|it| it.name() == node)
-                .map(|_| Role::Follower),
+            _ if replicas.iter().any(|it| it.name() == node) => Some(Role::Follower),
+            _ => None,
         };
         if let Some(role) = self.role() {
             let holder = |has_role: bool| {
@@ -246,7 +237,7 @@ impl Planned {
         let is_named = |node: &NodeName| self.nodes.contains(node);
         // As in the table of a step, `the other nodes` include those of each dependency that is named.
         let owners = self.nodes.iter().map(|it| context.cluster.of_node(it));
-        let peers = owners.flat_map(|cluster| managed(cluster, |_| true));
+        let peers = owners.flat_map(Cluster::our_nodes);
         let halves: (BTreeSet<_>, _) = all.iter().cloned().chain(peers).partition(is_named);
         Box::new(NetworkFault::Partition(vec![halves.0, halves.1]))
     }
@@ -254,14 +245,13 @@ impl Planned {
 
 /// The printed steps that heal a round would end the faults of other steps too.
 fn require_health(cluster: &Cluster) -> StepResult {
-    let active = cluster
-        .links()
-        .ok()
-        .and_then(|it| it.faults().into_iter().next());
-    let mut down = managed(cluster, |it| !it.is_running());
-    down.retain(|node| !stays_down(cluster, node));
-    let problem = match (down.first(), active) {
-        (Some(node), _) => format!("{node} is {}", cluster.node(node)?.state),
+    let links = cluster.links().ok();
+    let active = links.and_then(|it| it.faults().into_iter().next());
+    let inventory = cluster.inventory().snapshot();
+    let mut ours = inventory.nodes().filter(|it| cluster.is_ours(it));
+    let down = ours.find(|it| !it.state.is_running() && !stays_down(cluster, it.name()));
+    let problem = match (down, active) {
+        (Some(node), _) => format!("{node} is {}", node.state),
         (None, Some(fault)) => format!("the {fault} is active"),
         (None, None) => return Ok(()),
     };
@@ -280,7 +270,7 @@ async fn wait(context: &Context, goal: &str, duration: Duration) -> StepResult {
 
 /// The managed nodes that a fault can hit.
 pub(super) fn available(cluster: &Cluster) -> Vec<NodeName> {
-    let mut nodes = managed(cluster, |_| true);
+    let mut nodes = cluster.our_nodes();
     nodes.retain(|node| !stays_down(cluster, node));
     nodes
 }
@@ -293,16 +283,9 @@ fn stays_down(cluster: &Cluster, node: &NodeName) -> bool {
 
 /// Fewer than half of the members, and the same for all schedules of a scenario.
 fn minority(context: &Context) -> Vec<NodeName> {
-    let mut nodes = managed(&context.cluster, |_| true);
+    let mut nodes = context.cluster.our_nodes();
     context.random(&"damaged nodes").shuffle(&mut nodes);
     nodes.retain(|node| !context.cluster.membership().is_removed(node));
     nodes.truncate(nodes.len().saturating_sub(1) / 2);
     nodes
-}
-
-fn managed(cluster: &Cluster, is_wanted: fn(&NodeState) -> bool) -> Vec<NodeName> {
-    let inventory = cluster.inventory().snapshot();
-    let nodes = inventory.nodes();
-    let nodes = nodes.filter(|node| cluster.is_ours(node) && is_wanted(&node.state));
-    nodes.map(|node| node.name().clone()).collect()
 }

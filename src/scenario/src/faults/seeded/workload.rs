@@ -54,10 +54,8 @@ impl RandomFaults {
 
     fn scope(&self) -> Result<Scope, String> {
         let parsed = |names: &[String]| {
-            let names = names.iter().map(|name| name.parse::<NodeName>());
-            names
-                .collect::<Result<Vec<_>, _>>()
-                .map_err(|error| error.to_string())
+            let names: Result<Vec<_>, _> = names.iter().map(|it| it.parse::<NodeName>()).collect();
+            names.map_err(|error| error.to_string())
         };
         let scope = match (&self.including[..], &self.only_on[..]) {
             ([], []) => Scope::Members,
@@ -71,8 +69,8 @@ impl RandomFaults {
 
 impl fmt::Display for RandomFaults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let kinds: Vec<String> = self.kinds.iter().map(ToString::to_string).collect();
-        write!(f, "random {} for {:?}", kinds.join(", "), self.duration)
+        let kinds = readable::joined(&self.kinds, ", ");
+        write!(f, "random {kinds} for {:?}", self.duration)
     }
 }
 
@@ -112,11 +110,8 @@ impl Workload for RandomFaults {
             ));
         }
         for (operation, node) in scope.operations(&self.kinds) {
-            plan.require_operation(
-                self,
-                operation,
-                node.map_or(&nodes[..], std::slice::from_ref),
-            );
+            let nodes = node.map_or(&nodes[..], std::slice::from_ref);
+            plan.require_operation(self, operation, nodes);
         }
     }
 

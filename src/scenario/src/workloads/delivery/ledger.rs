@@ -19,11 +19,11 @@ const BUCKET_US: u64 = 100_000;
 pub(super) struct Ledger {
     began_us: u64,
     pub(super) parts: Parts,
-    succeeded: u64,
+    pub(super) succeeded: u64,
     /// The begin of the latest success, of any node and of each.
     success_us: Option<u64>,
     successes_us: BTreeMap<NodeName, u64>,
-    last_failure_us: u64,
+    pub(super) last_failure_us: u64,
     /// The begin and the text of each node's latest response that only looked like an error.
     unknown: BTreeMap<NodeName, (u64, String)>,
     /// The time of the slowest success.
@@ -103,10 +103,6 @@ impl Ledger {
         OVERDUE_MIN.max(self.longest_wait * 2)
     }
 
-    pub(super) fn succeeded(&self) -> u64 {
-        self.succeeded
-    }
-
     pub(super) fn has_success_of(&self, node: &NodeName) -> bool {
         self.successes_us.contains_key(node)
     }
@@ -123,10 +119,6 @@ impl Ledger {
             let is_meant = node.is_none_or(|node| node == other);
             (is_meant && *since_us >= from_us).then_some(text.as_str())
         })
-    }
-
-    pub(super) fn last_failure_us(&self) -> u64 {
-        self.last_failure_us
     }
 
     /// The amount of the failures that no fault explains.
@@ -190,10 +182,8 @@ impl Ledger {
         let failures = self.failures.iter();
         failures.filter(move |((since_us, node), failures)| {
             let span_us = *since_us..=failures.until_us + BUCKET_US;
-            let is_declared = may_keep_failing
-                && view
-                    .during(*since_us, *since_us)
-                    .any(|it| it.kind != FaultKind::Impairment);
+            let mut faults = view.during(*since_us, *since_us);
+            let is_declared = may_keep_failing && faults.any(|it| it.kind != FaultKind::Impairment);
             // A request that hung before a fault began is not its victim.
             let overdue_us = since_us + micros(self.overdue_after());
             let is_explained = |node: Option<&NodeName>| {

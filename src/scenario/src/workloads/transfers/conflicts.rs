@@ -42,7 +42,7 @@ pub(super) async fn spend_until_stopped(
         }
     }
     let name = &wallet.wallet.name;
-    context.cluster.journal().note(format!(
+    context.note(format!(
         "conflicting spends of {name}: {spent} accepted, {contested} of them by several nodes"
     ));
     let problem = format!("no conflicting spend of {name} was accepted");
