@@ -13,6 +13,7 @@ use std::{
 };
 
 use clap::{Parser, Subcommand};
+use readable::in_one_line;
 use tracing_subscriber::EnvFilter;
 
 use self::client::{Request, Target};
@@ -61,11 +62,7 @@ pub async fn main() -> ExitCode {
     };
     outcome.unwrap_or_else(|error| {
         // The output may be closed.
-        let _ = writeln!(
-            io::stderr(),
-            "projection: {}",
-            readable::in_one_line(&*error)
-        );
+        let _ = writeln!(io::stderr(), "projection: {}", in_one_line(&*error));
         ExitCode::FAILURE
     })
 }

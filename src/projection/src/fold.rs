@@ -144,7 +144,7 @@ impl FoldWorker {
             Input::Committed => self.mark_committed(),
             Input::Cleared(table, clearing) => {
                 if let Some(generation) = self.generations.get_mut(&table) {
-                    generation.cleared(clearing);
+                    generation.clearing.remove(&clearing);
                 }
                 self.publish_status();
             }
@@ -201,7 +201,7 @@ impl FoldWorker {
     }
 
     fn is_cache_full(&self) -> bool {
-        let used = self.generations.values().map(Generation::cached_bytes);
+        let used = self.generations.values().map(|it| it.views.bytes);
         used.sum::<usize>() > self.options.memory_max
     }
 
@@ -210,7 +210,7 @@ impl FoldWorker {
         if self.is_cache_full() {
             let committed = self.batch - 1 - u64::from(self.is_writing);
             for generation in self.generations.values_mut() {
-                generation.evict(committed);
+                generation.views.evict(committed);
             }
         }
     }
@@ -229,7 +229,7 @@ impl FoldWorker {
 
     fn is_full(&self) -> bool {
         let events_max = self.options.batch_events_max * self.growth();
-        let changed: usize = self.generations.values().map(Generation::changed).sum();
+        let changed: usize = self.generations.values().map(|it| it.views.changed()).sum();
         changed >= events_max
             || self.is_cache_full() && changed > 0
             // Events that change nothing are not free either.

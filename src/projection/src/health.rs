@@ -156,22 +156,16 @@ impl Health {
         let stalled = self.stalled(&status, Instant::now());
         let process = (state != "running").then(|| waits_for.unwrap_or(state).to_owned());
         let nats = "not connected; start the server with JetStream, or set nats_url";
+        let nats = (!status.connected).then(|| nats.into());
         let storage = status.storage_error.as_ref();
         let storage = storage.map(|error| format!("{error}; free some space, the node retries"));
         let stall = format!("no progress on pending events for {} s", stalled.as_secs());
+        let stall = (stalled >= STALLED_AFTER).then_some(stall);
         let mut checks = vec![
             Check::new("process", state, process),
-            Check::new(
-                "nats",
-                "connected",
-                (!status.connected).then(|| nats.into()),
-            ),
+            Check::new("nats", "connected", nats),
             Check::new("storage", "writable", storage),
-            Check::new(
-                "progress",
-                "ok",
-                (stalled >= STALLED_AFTER).then_some(stall),
-            ),
+            Check::new("progress", "ok", stall),
         ];
         checks.extend(status.generations.iter().filter_map(|of| self.lag(of)));
         Report {
@@ -246,11 +240,7 @@ fn withheld(table: &ViewTable) -> String {
 /// One report for each generation, whose shards may be at different checkpoints.
 fn generations(status: &NodeStatus) -> Vec<GenerationReport> {
     let mut reports: BTreeMap<&ViewTable, GenerationReport> = BTreeMap::new();
-    for of in status
-        .generations
-        .iter()
-        .filter(|of| of.role != Role::Check)
-    {
+    for of in status.without_checks() {
         let mut next = report(of);
         if status.withheld.contains(&of.table) {
             next.blocked.get_or_insert_with(|| withheld(&of.table));

@@ -92,7 +92,7 @@ impl ReportWriter<'_> {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "Prometheus has floats only")]
-fn number(value: u64) -> f64 {
+pub(crate) fn number(value: u64) -> f64 {
     value as f64
 }
 
@@ -124,6 +124,7 @@ impl Default for Metrics {
     fn default() -> Self {
         let mut registry = Registry::with_prefix("projection");
         let r = &mut registry;
+        let durations = || Histograms::new_with_constructor(seconds);
         Self {
             commit_seconds: add(r, "commit_seconds", "Duration of a commit", seconds()),
             commit_views: add(r, "commit_views", "Views in a commit", amounts()),
@@ -133,7 +134,7 @@ impl Default for Metrics {
                 r,
                 "latency_seconds",
                 "From publication until the last event of a commit is in the views",
-                Histograms::new_with_constructor(seconds),
+                durations(),
             ),
             gas: add(
                 r,
@@ -158,7 +159,7 @@ impl Default for Metrics {
                 r,
                 "fold_seconds",
                 "Time to fold a chunk of events",
-                Histograms::new_with_constructor(seconds),
+                durations(),
             ),
             batch_events: add(r, "batch_events", "Events in a batch", amounts()),
             registry,

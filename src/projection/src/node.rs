@@ -119,7 +119,7 @@ impl Node {
             Arc::clone(&changed),
         );
         let node = Arc::new(Self {
-            bucket: Bucket::new(stream.context().clone(), &settings.group),
+            bucket: Bucket::new(stream.context.clone(), &settings.group),
             settings: settings.clone(),
             manifest,
             metrics,
@@ -137,10 +137,8 @@ impl Node {
         });
         let following = Arc::clone(&node);
         node.tasks.spawn(async move {
-            following
-                .stop
-                .run_until_cancelled(following.bucket.follow())
-                .await;
+            let Self { stop, bucket, .. } = &*following;
+            stop.run_until_cancelled(bucket.follow()).await;
         });
         node.tasks
             .spawn(Arc::clone(&node).run_control_loop(pending));

@@ -15,7 +15,7 @@ mod node;
 #[cfg(feature = "wasm")]
 mod wasm;
 
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 use thiserror::Error;
@@ -272,11 +272,8 @@ impl Program {
                     return Ok(());
                 }
                 if keys.len() == KEYS_MAX {
-                    let error = ProgramError::Contract {
-                        node: "key".to_owned(),
-                        reason: format!("more than {KEYS_MAX} keys"),
-                    };
-                    return Err(error.into());
+                    let reason = format!("more than {KEYS_MAX} keys");
+                    return Err(ProgramError::contract("key", reason).into());
                 }
                 keys.push(id.into());
                 Ok(())
@@ -303,7 +300,7 @@ impl Program {
 }
 
 /// The metadata of an event, for programs.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Serialize)]
 pub struct Meta<'a> {
     /// The sequence of the event.
     pub stream_seq: u64,
@@ -312,6 +309,7 @@ pub struct Meta<'a> {
     /// The type of the views.
     pub view_type: &'a ViewType,
     /// The id of the view; `None` while the keys are determined.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub view_id: Option<&'a ViewId>,
 }
 
@@ -356,6 +354,13 @@ pub enum ProgramError {
 }
 
 impl ProgramError {
+    pub(crate) fn contract(node: &str, reason: impl Into<String>) -> Self {
+        Self::Contract {
+            node: node.to_owned(),
+            reason: reason.into(),
+        }
+    }
+
     /// The reason in the quarantine record.
     pub fn fault(&self) -> Fault {
         match self {
@@ -400,10 +405,8 @@ pub(crate) fn weight(value: &Value) -> usize {
         Value::String(text) => text.len() + 2,
         Value::Array(items) => 2 + items.iter().map(weight).sum::<usize>(),
         Value::Object(members) => {
-            2 + members
-                .iter()
-                .map(|(name, value)| name.len() + 4 + weight(value))
-                .sum::<usize>()
+            let of_member = |(name, value): (&String, _)| name.len() + 4 + weight(value);
+            2 + members.iter().map(of_member).sum::<usize>()
         }
     }
 }

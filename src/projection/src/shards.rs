@@ -33,12 +33,7 @@ impl ShardId {
     ///
     /// The hash must never change, because stores are built by it: FNV-1a of 64 bits, and a final mix, since only some of its bits are used.
     pub(crate) fn of_key(in_table: &[u8]) -> Self {
-        const OFFSET: u64 = 0xcbf2_9ce4_8422_2325;
-        const PRIME: u64 = 0x100_0000_01b3;
-        let hash = in_table.iter().fold(OFFSET, |hash, byte| {
-            (hash ^ u64::from(*byte)).wrapping_mul(PRIME)
-        });
-        let shard = mix(hash) % u64::from(SHARDS);
+        let shard = hash(in_table.iter().copied()) % u64::from(SHARDS);
         Self(u32::try_from(shard).expect("it is less than the number of shards"))
     }
 
@@ -54,6 +49,15 @@ pub(crate) fn mix(mut hash: u64) -> u64 {
     hash ^= hash >> 33;
     hash = hash.wrapping_mul(MIX);
     hash ^ (hash >> 33)
+}
+
+/// FNV-1a, mixed. Stored data depends on it.
+pub(crate) fn hash(bytes: impl Iterator<Item = u8>) -> u64 {
+    const OFFSET: u64 = 0xcbf2_9ce4_8422_2325;
+    const PRIME: u64 = 0x100_0000_01b3;
+    mix(bytes.fold(OFFSET, |hash, byte| {
+        (hash ^ u64::from(byte)).wrapping_mul(PRIME)
+    }))
 }
 
 /// Some of the shards.
@@ -97,10 +101,7 @@ impl ShardSet {
 
 impl FromIterator<ShardId> for ShardSet {
     fn from_iter<I: IntoIterator<Item = ShardId>>(shards: I) -> Self {
-        let bits = shards
-            .into_iter()
-            .fold(0, |bits, shard| bits | 1 << shard.0);
-        Self(bits)
+        shards.into_iter().map(|shard| Self(1 << shard.0)).collect()
     }
 }
 

@@ -309,12 +309,15 @@ impl Clearing {
 }
 
 fn open_error(folder: &Path, error: MdbxError) -> StorageError {
-    match error {
-        MdbxError::Busy | MdbxError::Other(error::EAGAIN) => {
-            StorageError::Locked(folder.to_owned())
-        }
-        error => error.into(),
+    if is_busy(error) {
+        return StorageError::Locked(folder.to_owned());
     }
+    error.into()
+}
+
+/// Whether another process has the store open.
+fn is_busy(error: MdbxError) -> bool {
+    matches!(error, MdbxError::Busy | MdbxError::Other(error::EAGAIN))
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {

@@ -20,6 +20,7 @@ use async_nats::{
     jetstream::{
         self, Context, ErrorCode,
         context::GetStreamErrorKind,
+        message::StreamMessage,
         stream::{RawMessageErrorKind, RetentionPolicy, Stream},
     },
 };
@@ -169,7 +170,7 @@ impl StreamError {
 #[derive(Clone)]
 pub(crate) struct StreamClient {
     client: Client,
-    context: Context,
+    pub(crate) context: Context,
     stream: String,
     subjects: Vec<String>,
     /// Without credentials.
@@ -229,10 +230,6 @@ impl StreamClient {
             url,
             notes,
         })
-    }
-
-    pub(crate) fn context(&self) -> &Context {
-        &self.context
     }
 
     /// Whether there is a connection.
@@ -314,8 +311,17 @@ async fn published_at(stream: &Stream, sequence: u64) -> Result<Option<i128>, St
     if sequence == 0 || !(state.first_sequence..=state.last_sequence).contains(&sequence) {
         return Ok(None);
     }
+    let message = message(stream, sequence).await?;
+    Ok(message.map(|it| it.time.unix_timestamp_nanos()))
+}
+
+/// The message at `sequence`, unless the stream has removed it.
+pub(crate) async fn message(
+    stream: &Stream,
+    sequence: u64,
+) -> Result<Option<StreamMessage>, StreamError> {
     match stream.get_raw_message(sequence).await {
-        Ok(message) => Ok(Some(message.time.unix_timestamp_nanos())),
+        Ok(message) => Ok(Some(message)),
         Err(error) if matches!(error.kind(), RawMessageErrorKind::NoMessageFound) => Ok(None),
         Err(error) => Err(StreamError::server("return a message", error)),
     }

@@ -9,4 +9,5 @@ pub use envelope::Envelope;
 pub use id::{TenantId, Text, ViewId, ViewType};
 pub(crate) use key::escape;
 pub use key::{KEY_BYTES_MAX, KeyError, TenantScope, ViewKey};
+pub(crate) use view::member;
 pub use view::{StoredView, ViewTable};

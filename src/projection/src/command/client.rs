@@ -1,6 +1,6 @@
 //! Commands that use the HTTP API of a running node.
 
-use std::{error::Error, io::Write, process::ExitCode};
+use std::{error::Error, io::Write, process::ExitCode, str::FromStr};
 
 use clap::{Args, Subcommand};
 use readable::NodeUrl;
@@ -77,7 +77,7 @@ pub(super) struct QueryArguments {
     /// The type of the views, such as account, or a generation, such as account@2.
     view: String,
     /// A condition, such as '{"balance": {"gte": 10}}'.
-    #[arg(long, value_parser = json_value)]
+    #[arg(long, value_parser = Value::from_str)]
     filter: Option<Value>,
     /// Fields to sort by, such as balance:desc,owner.name.
     #[arg(long, value_delimiter = ',')]
@@ -94,10 +94,6 @@ pub(super) struct QueryArguments {
     /// Wait until this event is in the views.
     #[arg(long, default_value_t = 0)]
     min_seq: u64,
-}
-
-fn json_value(text: &str) -> Result<Value, serde_json::Error> {
-    serde_json::from_str(text)
 }
 
 impl Request {

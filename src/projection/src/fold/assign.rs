@@ -70,7 +70,7 @@ impl FoldWorker {
     fn clear(&mut self, table: ViewTable, shards: ShardSet) -> Job {
         self.clearings += 1;
         if let Some(generation) = self.generations.get_mut(&table) {
-            generation.start_clearing(self.clearings, shards);
+            generation.clearing.insert(self.clearings, shards);
         }
         Job::Clear(Clearing::new(table, shards), self.clearings)
     }

@@ -79,7 +79,7 @@ impl Feeds {
 
     pub(super) fn detach(&mut self, generations: &mut Generations, feed: u64) {
         self.open.remove(&feed);
-        let shares = generations.values_mut().flat_map(Generation::shares_mut);
+        let shares = generations.values_mut().flat_map(|it| &mut it.shares);
         for share in shares.filter(|share| share.feed == Some(feed)) {
             share.feed = None;
         }
@@ -125,7 +125,7 @@ impl Feeds {
                 let idle = generation.idle_mut().filter(|share| ready(share));
                 idle.filter(|share| is_near(share.checkpoint.sequence, front))
                     .for_each(|share| share.feed = Some(id));
-                let shares = generation.shares_mut().iter_mut();
+                let shares = generation.shares.iter_mut();
                 shares
                     .filter(|share| share.feed.is_some_and(|feed| near.contains(&feed)))
                     .for_each(|share| share.feed = Some(id));
@@ -168,14 +168,14 @@ fn is_near(at: u64, front: Option<u64>) -> bool {
 
 /// The highest checkpoint of the shares that have a feed.
 fn front(generations: &Generations) -> Option<u64> {
-    let shares = generations.values().flat_map(Generation::shares);
+    let shares = generations.values().flat_map(|it| &it.shares);
     let read = shares.filter(|share| share.feed.is_some());
     read.map(|share| share.checkpoint.sequence).max()
 }
 
 /// The lowest checkpoint of the shares of `feed`; `None` if it has none.
 fn lowest(generations: &Generations, feed: u64) -> Option<u64> {
-    let shares = generations.values().flat_map(Generation::shares);
+    let shares = generations.values().flat_map(|it| &it.shares);
     let read = shares.filter(|share| share.feed == Some(feed));
     read.map(|share| share.checkpoint.sequence).min()
 }

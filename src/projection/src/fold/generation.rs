@@ -40,10 +40,10 @@ pub(super) struct Generation {
     gap: u64,
     from: u64,
     dropped: Arc<BTreeSet<u64>>,
-    shares: Vec<Share>,
+    pub(super) shares: Vec<Share>,
     /// Shards whose views are being removed, by the number of the clearing.
-    clearing: BTreeMap<u64, ShardSet>,
-    views: Views,
+    pub(super) clearing: BTreeMap<u64, ShardSet>,
+    pub(super) views: Views,
     /// Views whose events wait for an operator.
     parked: HashSet<ViewKey>,
     quarantined: usize,
@@ -141,20 +141,15 @@ impl Generation {
         if self.gap != wanted.gap || self.dropped != wanted.dropped {
             self.gap = wanted.gap;
             self.dropped = Arc::clone(&wanted.dropped);
-            self.unblock();
+            // Blocked shards are retried after a decision. They block again if the cause remains.
+            for share in &mut self.shares {
+                share.blocked = None;
+            }
         }
         // Also without a new decision: events may have been dropped while the node was stopped.
         let kept = has - surplus - self.shards_in_clearing();
         self.load_quarantine(kept, batch, reader)?;
         Ok(cleared)
-    }
-
-    pub(super) fn start_clearing(&mut self, job: u64, shards: ShardSet) {
-        self.clearing.insert(job, shards);
-    }
-
-    pub(super) fn cleared(&mut self, job: u64) {
-        self.clearing.remove(&job);
     }
 
     /// The shares without a feed whose old views are removed.
@@ -174,14 +169,6 @@ impl Generation {
         self.clearing.values().copied().collect()
     }
 
-    pub(super) fn shares(&self) -> &[Share] {
-        &self.shares
-    }
-
-    pub(super) fn shares_mut(&mut self) -> &mut [Share] {
-        &mut self.shares
-    }
-
     /// Compares the checkpoints of shares without a feed with the stream.
     pub(super) fn examine(&mut self, facts: &StreamState) {
         let (gap, source) = (self.gap, self.options.source.clone());
@@ -189,10 +176,8 @@ impl Generation {
         // A verification reports the reason to whoever asked for it.
         let is_logged = self.role != Role::Check;
         for share in self.idle_mut() {
-            if share
-                .blocked
-                .as_ref()
-                .is_some_and(|blocked| !blocked.depends_on_stream())
+            if let Some(reason) = &share.blocked
+                && !reason.depends_on_stream()
             {
                 continue;
             }
@@ -271,11 +256,7 @@ impl Generation {
         is_live: bool,
     ) -> bool {
         let mut is_moved = false;
-        for share in self
-            .shares
-            .iter_mut()
-            .filter(|share| share.feed == Some(feed))
-        {
+        for share in self.shares.iter_mut().filter(|it| it.feed == Some(feed)) {
             share.pending = pending;
             if let Some((sequence, published)) = end
                 && share.reads(feed, sequence)
@@ -295,17 +276,14 @@ impl Generation {
 
     /// Closes the open batch; `None` if nothing has changed.
     pub(super) fn close(&mut self) -> Option<Part> {
-        let is_changed = self.is_moved || self.changed() > 0 || !self.records.is_empty();
+        let is_changed = self.is_moved || self.views.changed() > 0 || !self.records.is_empty();
         if !is_changed {
             return None;
         }
         self.join_shares();
         // A share that was never read has no stored checkpoint, so that incomplete views are never taken for complete.
-        let stored = self
-            .shares
-            .iter()
-            .filter(|share| share.checkpoint.stream_created != 0);
-        let stored = stored.map(|share| share.checkpoint.clone());
+        let checkpoints = self.shares.iter().map(|share| &share.checkpoint);
+        let stored = checkpoints.filter(|it| it.stream_created != 0).cloned();
         let mut part = Part::new(self.projection.table.clone(), stored.collect());
         self.views
             .close(|key, view| part.put(key, view.map(StoredView::encode)));
@@ -341,19 +319,6 @@ impl Generation {
     pub(super) fn published(&self) -> Option<i128> {
         let published = self.shares.iter().map(|share| share.checkpoint.published);
         published.max().flatten()
-    }
-
-    /// How many views the open batch has changed.
-    pub(super) fn changed(&self) -> usize {
-        self.views.changed()
-    }
-
-    pub(super) fn cached_bytes(&self) -> usize {
-        self.views.bytes()
-    }
-
-    pub(super) fn evict(&mut self, committed: u64) {
-        self.views.evict(committed);
     }
 
     pub(super) fn status(&self) -> impl Iterator<Item = GenerationStatus> {

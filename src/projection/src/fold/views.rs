@@ -31,15 +31,11 @@ pub(super) struct Views {
     entries: Vec<Entry>,
     /// Those that the open batch has changed.
     changed: Vec<usize>,
-    bytes: usize,
+    /// The approximate memory of all entries.
+    pub(super) bytes: usize,
 }
 
 impl Views {
-    /// The approximate memory of all entries.
-    pub(super) fn bytes(&self) -> usize {
-        self.bytes
-    }
-
     /// How many views the open batch has changed.
     pub(super) fn changed(&self) -> usize {
         self.changed.len()
@@ -124,14 +120,10 @@ impl Views {
             .retain(|entry| entry.is_changed || is_needed(entry));
         self.bytes = self.entries.iter().map(|entry| entry.bytes).sum();
         let entries = self.entries.iter().enumerate();
-        self.positions = entries
-            .clone()
-            .map(|(at, entry)| (entry.key.clone(), at))
-            .collect();
-        self.changed = entries
-            .filter(|(_, entry)| entry.is_changed)
-            .map(|(at, _)| at)
-            .collect();
+        let positions = entries.clone().map(|(at, entry)| (entry.key.clone(), at));
+        self.positions = positions.collect();
+        let changed = entries.filter(|(_, entry)| entry.is_changed);
+        self.changed = changed.map(|(at, _)| at).collect();
     }
 }
 

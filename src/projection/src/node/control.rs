@@ -232,13 +232,11 @@ impl Node {
             }
         }
         self.add_checks(&mut wanted);
-        let assigned: Vec<_> = wanted
-            .iter()
-            .map(|one| {
-                let table = one.projection.table.clone();
-                (table, one.role, one.shards, one.gap, one.dropped.len())
-            })
-            .collect();
+        let essence = |one: &Assignment| {
+            let table = one.projection.table.clone();
+            (table, one.role, one.shards, one.gap, one.dropped.len())
+        };
+        let assigned: Vec<_> = wanted.iter().map(essence).collect();
         if state.assigned != assigned {
             state.assigned = assigned;
             self.fold.send(Input::Assign(wanted));
@@ -276,13 +274,8 @@ impl Node {
         if is_waiting || !self.status.borrow().attach {
             return;
         }
-        let checkpoints = {
-            let status = self.status.borrow();
-            let checkpoints = status.generations.iter().map(|one| one.folded);
-            checkpoints
-                .chain(self.head_starts.iter().copied())
-                .collect()
-        };
+        let mut checkpoints = self.head_starts.clone();
+        checkpoints.extend(self.status.borrow().generations.iter().map(|it| it.folded));
         let facts = match self.stream.facts(&checkpoints).await {
             Ok(facts) => facts,
             Err(error) => return self.retry_later(state, &error),

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Node, Role};
+use super::Node;
 use crate::{
     shards::{ShardId, ShardSet, mix},
     types::{ViewTable, ViewType},
@@ -32,10 +32,7 @@ pub struct Member {
 
 impl Member {
     pub(super) fn held(&self, table: &ViewTable) -> Held {
-        self.holds
-            .get(&table.to_string())
-            .copied()
-            .unwrap_or_default()
+        self.holds.get(&table.to_string()).map_or_default(|it| *it)
     }
 }
 
@@ -93,11 +90,7 @@ impl Node {
     pub(super) fn announcement(&self) -> Member {
         let mut holds: BTreeMap<String, Held> = BTreeMap::new();
         let status = self.status.borrow();
-        for one in status
-            .generations
-            .iter()
-            .filter(|one| one.role != Role::Check)
-        {
+        for one in status.without_checks() {
             let held = holds.entry(one.table.to_string()).or_default();
             if one.complete {
                 held.complete = held.complete | one.shards;
@@ -166,14 +159,8 @@ impl Node {
             peer.address.is_some() && unreachable.iter().all(|it| it.address != peer.address)
         });
         // Copies that are up to date come first, and among equals the local one.
-        for up_to_date in [true, false] {
-            let chosen = |held: &Held| {
-                if up_to_date {
-                    held.caught_up
-                } else {
-                    held.complete
-                }
-            };
+        let preferences: [fn(&Held) -> ShardSet; 2] = [|it| it.caught_up, |it| it.complete];
+        for chosen in preferences {
             let taken = chosen(&here) & route.missing;
             route.here = route.here | taken;
             route.missing = route.missing - taken;

@@ -81,32 +81,22 @@ impl Node {
         let durable = feed.is_live.then(|| self.durable());
         // The server is much faster for a consumer that acknowledges nothing.
         let mut is_catching_up = feed.is_live && self.stream.is_far_behind(feed.from).await?;
-        let subscribing = self.stream.subscribe(
-            feed.from,
-            feed.created,
-            durable.as_deref().filter(|_| !is_catching_up),
-        );
-        let mut subscription = subscribing.await?;
+        let subscribe = |from, durable| self.stream.subscribe(from, feed.created, durable);
+        let first = durable.as_deref().filter(|_| !is_catching_up);
+        let mut subscription = subscribe(feed.from, first).await?;
         if feed.is_live {
             self.status
                 .send_modify(|status| status.state = NodeState::Running);
         }
-        self.send_progress(&feed, None, subscription.pending());
+        self.send_progress(&feed, None, subscription.pending);
         let queue_bytes = u32::try_from(self.settings.memory_max / 8)
             .map_or(QUEUE_BYTES_MAX, |bytes| bytes.min(QUEUE_BYTES_MAX));
         let room = Arc::new(Semaphore::new(queue_bytes as usize));
         let mut committed = self.committed.clone();
         loop {
-            if is_catching_up && subscription.pending() == 0 {
+            if is_catching_up && subscription.pending == 0 {
                 is_catching_up = false;
-                subscription = self
-                    .stream
-                    .subscribe(
-                        subscription.next_sequence(),
-                        feed.created,
-                        durable.as_deref(),
-                    )
-                    .await?;
+                subscription = subscribe(subscription.next_sequence(), durable.as_deref()).await?;
             }
             tokio::select! {
                 biased;

@@ -138,6 +138,11 @@ impl NodeStatus {
             .filter(move |one| one.table == *table)
     }
 
+    /// The generations, apart from those that a verification builds.
+    pub(crate) fn without_checks(&self) -> impl Iterator<Item = &GenerationStatus> {
+        self.generations.iter().filter(|it| it.role != Role::Check)
+    }
+
     /// Whether everything that is served is at `sequence` or further.
     pub fn has_reached(&self, sequence: u64) -> bool {
         let served = self.generations.iter();

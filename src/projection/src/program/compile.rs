@@ -76,22 +76,20 @@ impl<'s> Compiler<'s> {
 
     /// First all ids: a named step that is compiled there must not read the view, wherever it is used again.
     pub(super) fn emits(&mut self, sources: &[(String, EmitSource)]) -> Compiled<Vec<Emit>> {
-        let ids = sources
-            .iter()
-            .map(|(location, source)| self.id(source, location));
-        let ids = ids.collect::<Result<Vec<_>, _>>()?;
+        let mut ids = Vec::new();
+        for (location, source) in sources {
+            ids.push(self.id(source, location)?);
+        }
         self.view_allowed = true;
-        let whole = sources
-            .iter()
-            .zip(ids)
-            .map(|((location, source), (when, view_id))| {
-                Ok(Emit {
-                    when,
-                    view_id,
-                    new_view: self.new_view(source, location)?,
-                })
+        let mut emits = Vec::new();
+        for ((location, source), (when, view_id)) in sources.iter().zip(ids) {
+            emits.push(Emit {
+                when,
+                view_id,
+                new_view: self.new_view(source, location)?,
             });
-        whole.collect()
+        }
+        Ok(emits)
     }
 
     fn id(&mut self, source: &EmitSource, location: &str) -> Compiled<(Option<Node>, Node)> {
@@ -134,10 +132,8 @@ impl<'s> Compiler<'s> {
         if kind.fits(wanted) {
             return Ok(node);
         }
-        Err(invalid(
-            location,
-            format!("expected {wanted:?}, found {kind:?}"),
-        ))
+        let reason = format!("expected {wanted:?}, found {kind:?}");
+        Err(invalid(location, reason))
     }
 
     fn node(&mut self, source: &Value, location: &str) -> Compiled<Typed> {
@@ -189,10 +185,8 @@ impl<'s> Compiler<'s> {
     fn reach(&mut self, depth: usize, location: &str) -> Compiled<()> {
         self.deepest = self.deepest.max(depth);
         if depth > DEPTH_MAX {
-            return Err(invalid(
-                location,
-                format!("steps are nested more than {DEPTH_MAX} deep"),
-            ));
+            let reason = format!("steps are nested more than {DEPTH_MAX} deep");
+            return Err(invalid(location, reason));
         }
         Ok(())
     }

@@ -110,10 +110,8 @@ impl FromStr for Decimal {
         if matches!(whole, "" | "-") || whole.starts_with('+') || scale > SCALE_MAX {
             return Err(InvalidDecimal);
         }
-        let units = [whole, fraction]
-            .concat()
-            .parse()
-            .map_err(|_| InvalidDecimal)?;
+        let digits = [whole, fraction].concat();
+        let units = digits.parse().map_err(|_| InvalidDecimal)?;
         Ok(Self { units, scale })
     }
 }

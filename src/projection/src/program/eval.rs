@@ -184,12 +184,8 @@ impl<'a> Run<'a> {
             MetaField::StreamSeq => Operand::Owned(self.meta.stream_seq.into()),
             MetaField::Tenant => Operand::Text(self.meta.tenant.as_str()),
             MetaField::ViewType => Operand::Text(self.meta.view_type.as_str()),
-            MetaField::ViewId => self
-                .meta
-                .view_id
-                .map_or(Operand::Borrowed(&operand::NULL), |id| {
-                    Operand::Text(id.as_str())
-                }),
+            MetaField::ViewId if let Some(id) = self.meta.view_id => Operand::Text(id.as_str()),
+            MetaField::ViewId => Operand::Borrowed(&operand::NULL),
         }
     }
 
@@ -250,10 +246,7 @@ impl<'a> Run<'a> {
         let chosen = value
             .as_str()
             .and_then(|value| cases.iter().find(|(case, _)| case == value));
-        match chosen {
-            Some((_, node)) => self.eval(node),
-            None => self.eval(default),
-        }
+        self.eval(chosen.map_or(default, |(_, node)| node))
     }
 }
 
@@ -263,9 +256,5 @@ fn boolean<'a>(value: bool) -> Operand<'a> {
 
 #[cold]
 fn contract(node: &str, reason: &str) -> Failure {
-    ProgramError::Contract {
-        node: node.to_owned(),
-        reason: reason.to_owned(),
-    }
-    .into()
+    ProgramError::contract(node, reason).into()
 }

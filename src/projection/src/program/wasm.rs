@@ -13,9 +13,9 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use wasmi::{CompilationMode, Config, Engine, ExternType, ValType};
 
-use self::call::{call, contract};
+use self::call::call;
 use super::{CompileError, KEYS_MAX, Meta, Outcome, ProgramError, WASM_LANGUAGE, invalid, written};
-use crate::types::{Envelope, TenantId, ViewId, ViewType};
+use crate::types::{Envelope, ViewId};
 
 /// Part of every hash, and so of stored views: the name of the first engine of `wasm/v1`. It must never change.
 const HASH_LABEL: &str = "wasmtime 48";
@@ -42,19 +42,10 @@ struct Source {
 #[derive(Serialize)]
 struct Input<'a> {
     event: &'a Envelope,
-    meta: MetaInput<'a>,
+    meta: &'a Meta<'a>,
     /// Absent for `key`; null if the view does not exist yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     view: Option<&'a Value>,
-}
-
-#[derive(Serialize)]
-struct MetaInput<'a> {
-    stream_seq: u64,
-    tenant: &'a TenantId,
-    view_type: &'a ViewType,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    view_id: Option<&'a ViewId>,
 }
 
 /// The answer of `project`, with exactly one of its members.
@@ -102,14 +93,18 @@ impl Module {
         event: &Envelope,
         meta: &Meta<'_>,
     ) -> Result<Vec<ViewId>, ProgramError> {
-        let answer: Vec<ViewId> = call(self, "key", &Input::new(event, meta, None)).0?;
+        let view = None;
+        let answer: Vec<ViewId> = call(self, "key", &Input { event, meta, view }).0?;
         let mut keys = Vec::new();
         for key in answer {
             if !keys.contains(&key) {
                 keys.push(key);
             }
             if keys.len() > KEYS_MAX {
-                return Err(contract("key", format!("more than {KEYS_MAX} keys")));
+                return Err(ProgramError::contract(
+                    "key",
+                    format!("more than {KEYS_MAX} keys"),
+                ));
             }
         }
         Ok(keys)
@@ -121,21 +116,13 @@ impl Module {
         event: &Envelope,
         meta: &Meta<'_>,
     ) -> (Result<Outcome, ProgramError>, u64) {
-        let input = Input::new(event, meta, Some(view.unwrap_or(&Value::Null)));
+        let input = Input {
+            event,
+            meta,
+            view: Some(view.unwrap_or(&Value::Null)),
+        };
         let (output, gas) = call::<Output>(self, "project", &input);
         (output.and_then(|it| it.outcome(view.is_some())), gas)
-    }
-}
-
-impl<'a> Input<'a> {
-    fn new(event: &'a Envelope, meta: &Meta<'a>, view: Option<&'a Value>) -> Self {
-        let meta = MetaInput {
-            stream_seq: meta.stream_seq,
-            tenant: meta.tenant,
-            view_type: meta.view_type,
-            view_id: meta.view_id,
-        };
-        Self { event, meta, view }
     }
 }
 
@@ -149,7 +136,7 @@ impl Output {
                 Ok(Outcome::Unchanged)
             }
             (Some(view), false, false) => Ok(Outcome::View(view)),
-            _ => Err(contract(
+            _ => Err(ProgramError::contract(
                 "project",
                 "the answer must have exactly one of new_view, delete and skip",
             )),

@@ -6,6 +6,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::Row;
+use crate::types::member;
 
 /// A member of a view by its path, such as `owner.name` or `lines.0.price`, or one of `$id`, `$last_seq` and `$applied`.
 ///
@@ -37,14 +38,7 @@ impl Field {
             Part::Id => Some(Cow::Owned(row.id.as_str().into())),
             Part::LastSeq => Some(Cow::Owned(row.last_seq.into())),
             Part::Applied => Some(Cow::Owned(row.applied.into())),
-            Part::Member(path) => path
-                .iter()
-                .try_fold(&row.view, |value, name| match value {
-                    Value::Object(members) => members.get(name),
-                    Value::Array(items) => items.get(name.parse::<usize>().ok()?),
-                    _ => None,
-                })
-                .map(Cow::Borrowed),
+            Part::Member(path) => member(&row.view, path).map(Cow::Borrowed),
         }
     }
 }

@@ -24,7 +24,7 @@ use signet_libmdbx::MdbxError;
 
 use self::reader::Mdbx;
 pub(crate) use self::{procedure::open, target::Target};
-use super::{DATA_FILE, FORMAT, StorageError, open_error, space};
+use super::{DATA_FILE, FORMAT, StorageError, is_busy, open_error, space};
 
 const REDB_FILE: &str = "views.redb";
 const LOCK_FILE: &str = "mdbx.lck";
@@ -94,13 +94,6 @@ fn check_space(folder: &Path) -> Result<(), StorageError> {
     space::check(folder, BYTES).map_err(|source| StorageError::Folder(folder.to_owned(), source))
 }
 
-fn is_busy(error: MdbxError) -> bool {
-    matches!(
-        error,
-        MdbxError::Busy | MdbxError::Other(super::error::EAGAIN)
-    )
-}
-
 fn classify(root: &Mdbx, has_other_files: bool) -> Result<Found, StorageError> {
     match root.get("meta", b"format")?.as_deref() {
         None | Some(FORMAT) => {}
@@ -109,9 +102,7 @@ fn classify(root: &Mdbx, has_other_files: bool) -> Result<Found, StorageError> {
         }
         Some(b"2") => return Ok(Found::Format1),
         Some(other) => {
-            return Err(StorageError::Format(
-                String::from_utf8_lossy(other).into_owned(),
-            ));
+            return Err(StorageError::Format(reader::text(other)));
         }
     }
     let is_migrated = root.get("meta", MIGRATED_FROM)?.is_some();
@@ -154,10 +145,6 @@ fn data_files(folder: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 fn shard_number(folder: &Path) -> Option<usize> {
-    folder
-        .file_name()?
-        .to_str()?
-        .strip_prefix("shard-")?
-        .parse()
-        .ok()
+    let name = folder.file_name()?.to_str()?;
+    name.strip_prefix("shard-")?.parse().ok()
 }

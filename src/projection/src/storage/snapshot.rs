@@ -58,10 +58,8 @@ impl Snapshot {
 
     /// All checkpoints of a generation, each for other shards.
     pub fn checkpoints(&self, table: &ViewTable) -> Result<Vec<Checkpoint>, StorageError> {
-        let Some(bytes) = self.get(self.tables.checkpoints, &of_table(table, &[]))? else {
-            return Ok(Vec::new());
-        };
-        decode("checkpoint", &bytes)
+        let found = self.get(self.tables.checkpoints, &of_table(table, &[]))?;
+        found.map_or(Ok(Vec::new()), |bytes| decode("checkpoint", &bytes))
     }
 
     /// The generations that have a checkpoint.
@@ -80,9 +78,8 @@ impl Snapshot {
         key: &ViewKey,
     ) -> Result<Option<StoredView>, StorageError> {
         let key = of_table(table, key.in_table().as_bytes());
-        let bytes = self.get(self.tables.views, &key)?;
-        let view = bytes.map(|bytes| StoredView::decode(&bytes)).transpose();
-        view.map_err(|source| StorageError::Undecodable("view", source))
+        let found = self.get(self.tables.views, &key)?;
+        found.map(|bytes| decode("view", &bytes)).transpose()
     }
 
     /// The views of one tenant in `shards`, in key order, starting at the escaped id `from`.
@@ -93,7 +90,7 @@ impl Snapshot {
         scope: &'s TenantScope,
         from: &str,
     ) -> Result<impl Iterator<Item = Entry<'s, ViewId>> + use<'s>, StorageError> {
-        let prefix = scope.prefix().as_bytes();
+        let prefix = scope.prefix.as_bytes();
         let entries = self.entries(table, &[prefix, from.as_bytes()].concat())?;
         let entries = entries.take_while(move |entry| {
             entry
@@ -166,8 +163,6 @@ fn decode<T: DeserializeOwned>(kind: &'static str, bytes: &[u8]) -> Result<T, St
 fn table_in(key: &[u8]) -> Option<ViewTable> {
     let (rest, generation) = key.split_last_chunk::<4>()?;
     let view_type = std::str::from_utf8(rest.strip_suffix(&[0])?).ok()?;
-    Some(ViewTable::new(
-        &view_type.into(),
-        u32::from_be_bytes(*generation),
-    ))
+    let generation = u32::from_be_bytes(*generation);
+    Some(ViewTable::new(&view_type.into(), generation))
 }

@@ -5,8 +5,10 @@ use super::Interruption;
 /// Follows one delivery from its start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Order {
-    consumer: u64,
-    stream: u64,
+    /// How many messages the consumer has delivered, the last one with them.
+    pub(super) consumer: u64,
+    /// The last message of the stream that was noted, or the one before the start.
+    pub(super) stream: u64,
 }
 
 impl Order {
@@ -16,16 +18,6 @@ impl Order {
             consumer: 0,
             stream: from.saturating_sub(1),
         }
-    }
-
-    /// The last message of the stream that was noted, or the one before the start.
-    pub(super) fn seen(&self) -> u64 {
-        self.stream
-    }
-
-    /// How many messages the consumer has delivered, the last one with them.
-    pub(super) fn delivered(&self) -> u64 {
-        self.consumer
     }
 
     /// Records a message: number `consumer` of its consumer, at `stream`, delivered `times`.

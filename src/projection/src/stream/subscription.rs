@@ -40,7 +40,7 @@ pub(crate) struct Subscription {
     order: Order,
     disconnections: u64,
     /// How many messages followed the last one.
-    pending: u64,
+    pub(crate) pending: u64,
     /// Sequences that can be acknowledged, with their reply subjects.
     unacknowledged: VecDeque<(u64, Subject)>,
     acknowledges: bool,
@@ -161,14 +161,9 @@ fn pull_events(stream: &Stream) -> usize {
 }
 
 impl Subscription {
-    /// How many messages are not received yet, as last reported.
-    pub(crate) fn pending(&self) -> u64 {
-        self.pending
-    }
-
     /// The sequence after the last received message.
     pub(crate) fn next_sequence(&self) -> u64 {
-        self.order.seen() + 1
+        self.order.stream + 1
     }
 
     /// Waits for a message, and returns it with others that have arrived, up to `events_max`.
@@ -181,7 +176,7 @@ impl Subscription {
         let mut next = Some(first);
         let mut hole = None;
         while let Some(message) = next.take() {
-            let (before, has_more) = (self.order.seen(), self.pending > 0);
+            let (before, has_more) = (self.order.stream, self.pending > 0);
             match self.admit(message) {
                 Ok(delivery) => {
                     // If only some subjects are read and had no more messages, those between are of other subjects.
@@ -274,13 +269,13 @@ impl Subscription {
     pub(crate) async fn end_of_stream(&self) -> Result<Option<(u64, i128)>, StreamError> {
         let stream = self.stream.stream().await?;
         let last = stream.cached_info().state.last_sequence;
-        if last <= self.order.seen() {
+        if last <= self.order.stream {
             return Ok(None);
         }
         // Read after `last`, so that the pending count covers it.
         let info = self.consumer.get_info().await;
         let info = info.map_err(|error| StreamError::server("describe a consumer", error))?;
-        let is_received = info.delivered.consumer_sequence == self.order.delivered();
+        let is_received = info.delivered.consumer_sequence == self.order.consumer;
         if info.num_pending > 0 || !is_received {
             return Ok(None);
         }
@@ -291,10 +286,8 @@ impl Subscription {
     /// Acknowledges all messages up to `through`, which must be committed.
     pub(crate) async fn acknowledge(&mut self, through: u64) {
         let mut reply = None;
-        while let Some((sequence, _)) = self.unacknowledged.front()
-            && *sequence <= through
-        {
-            reply = self.unacknowledged.pop_front().map(|(_, reply)| reply);
+        while let Some((_, due)) = self.unacknowledged.pop_front_if(|it| it.0 <= through) {
+            reply = Some(due);
         }
         if let Some(reply) = reply
             && let Err(error) = self.stream.client.publish(reply, "+ACK".into()).await

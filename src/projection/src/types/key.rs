@@ -83,22 +83,14 @@ impl ViewKey {
     /// Reverses [`ViewKey::in_table`].
     pub(crate) fn from_table(view_type: &ViewType, in_table: &str) -> Option<Self> {
         let (tenant, id) = in_table.split_once(':')?;
-        Self::new(
-            unescape(tenant)?.into(),
-            view_type.clone(),
-            unescape(id)?.into(),
-        )
-        .ok()
+        let tenant = unescape(tenant)?.into();
+        Self::new(tenant, view_type.clone(), unescape(id)?.into()).ok()
     }
 
     /// The key within the table of its type: `{tenant}:{id}`.
     pub(crate) fn in_table(&self) -> String {
-        [
-            &*escape(self.tenant.as_str()),
-            ":",
-            &*escape(self.id.as_str()),
-        ]
-        .concat()
+        let tenant = escape(self.tenant.as_str());
+        [&*tenant, ":", &*escape(self.id.as_str())].concat()
     }
 }
 
@@ -112,12 +104,9 @@ impl Hash for ViewKey {
 
 impl fmt::Display for ViewKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [tenant, view_type, id] = [
-            self.tenant.as_str(),
-            self.view_type.as_str(),
-            self.id.as_str(),
-        ]
-        .map(escape);
+        let tenant = escape(self.tenant.as_str());
+        let view_type = escape(self.view_type.as_str());
+        let id = escape(self.id.as_str());
         write!(f, "view:{tenant}:{view_type}:{id}")
     }
 }
@@ -125,7 +114,7 @@ impl fmt::Display for ViewKey {
 /// The views of one tenant, the only range that a scan can be opened on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TenantScope {
-    prefix: String,
+    pub(crate) prefix: String,
 }
 
 impl TenantScope {
@@ -134,11 +123,6 @@ impl TenantScope {
         Self {
             prefix: format!("{}:", escape(tenant.as_str())),
         }
-    }
-
-    /// The prefix of the keys of the tenant.
-    pub(crate) fn prefix(&self) -> &str {
-        &self.prefix
     }
 
     /// The id in a key; `None` if the key belongs to another tenant.
@@ -160,11 +144,8 @@ pub(crate) fn escape(text: &str) -> Cow<'_, str> {
 }
 
 fn escaped_len(text: &str) -> usize {
-    let escaped = text
-        .bytes()
-        .filter(|byte| matches!(byte, b':' | b'%'))
-        .count();
-    text.len() + 2 * escaped
+    let escaped = text.bytes().filter(|byte| matches!(byte, b':' | b'%'));
+    text.len() + 2 * escaped.count()
 }
 
 /// Reverses [`escape`]; `None` if `part` is not the result of it.
@@ -181,7 +162,7 @@ pub(crate) fn unescape(part: &str) -> Option<String> {
         text.push(sign);
         text.push_str(rest);
     }
-    (!text.is_empty() || part.is_empty()).then_some(text)
+    Some(text)
 }
 
 #[cfg(test)]
@@ -226,7 +207,7 @@ mod tests {
         fn no_tenants_prefix_contains_the_key_of_another(tenant in hostile(), key in key()) {
             let tenant = TenantId::from(tenant);
             let scope = TenantScope::new(&tenant);
-            let within = key.in_table().starts_with(scope.prefix());
+            let within = key.in_table().starts_with(&scope.prefix);
             prop_assert_eq!(within, &tenant == key.tenant());
             prop_assert_eq!(scope.id_of(key.in_table().as_bytes()).is_some(), within);
         }

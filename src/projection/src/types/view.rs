@@ -69,6 +69,16 @@ impl fmt::Display for ViewTable {
     }
 }
 
+/// The part of `value` at `path`, whose steps are names of members and positions in lists.
+#[inline]
+pub(crate) fn member<'v>(value: &'v Value, path: &[String]) -> Option<&'v Value> {
+    path.iter().try_fold(value, |value, name| match value {
+        Value::Object(members) => members.get(name),
+        Value::Array(items) => items.get(name.parse::<usize>().ok()?),
+        _ => None,
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

@@ -3,6 +3,7 @@
 use super::{Generation, StorageError, StoreReader};
 use crate::{
     fold::decode::{Decoded, Rejection},
+    metrics::number,
     program::{Meta, Outcome, ProgramError, depth, weight},
     quarantine::{Fault, PoisonPolicy, RecordKey},
     shards::{ShardId, ShardSet},
@@ -153,7 +154,7 @@ impl Generation {
         };
         let view = before.map(|before| &before.view);
         let (outcome, gas) = self.projection.program.project(view, event, &meta);
-        self.gas.observe(as_float(gas));
+        self.gas.observe(number(gas));
         let view = match outcome? {
             Outcome::Unchanged => return Ok(Change::None),
             Outcome::Delete => return Ok(Change::To(None)),
@@ -169,10 +170,8 @@ impl Generation {
             });
         }
         if depth(&view) > VIEW_DEPTH_MAX {
-            return Err(ProgramError::Contract {
-                node: "view".to_owned(),
-                reason: format!("lists and objects are nested more than {VIEW_DEPTH_MAX} deep"),
-            });
+            let reason = format!("lists and objects are nested more than {VIEW_DEPTH_MAX} deep");
+            return Err(ProgramError::contract("view", reason));
         }
         Ok(Change::To(Some(StoredView {
             view,
@@ -208,9 +207,4 @@ impl Generation {
             self.parked.extend(key);
         }
     }
-}
-
-#[expect(clippy::cast_precision_loss, reason = "a histogram is far coarser")]
-fn as_float(gas: u64) -> f64 {
-    gas as f64
 }

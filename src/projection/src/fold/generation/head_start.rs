@@ -8,7 +8,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{fold::decode::Decoded, shards::mix};
+use crate::{fold::decode::Decoded, shards};
 
 /// Separates the source from its head start. A source has no line break.
 const SEPARATOR: &str = "\nhead start: ";
@@ -67,10 +67,5 @@ impl HeadStart {
 
 /// The hash that format 1 calls `aggregate-fnv1a64-1`.
 fn hash(tenant: &str, aggregate: &str) -> u64 {
-    const OFFSET: u64 = 0xcbf2_9ce4_8422_2325;
-    const PRIME: u64 = 0x100_0000_01b3;
-    let bytes = tenant.bytes().chain([0xff]).chain(aggregate.bytes());
-    mix(bytes.fold(OFFSET, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(PRIME)
-    }))
+    shards::hash(tenant.bytes().chain([0xff]).chain(aggregate.bytes()))
 }

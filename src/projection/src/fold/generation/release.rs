@@ -38,13 +38,6 @@ impl Generation {
         Ok(())
     }
 
-    /// Retries blocked shards after a decision. They block again if the cause remains.
-    pub(super) fn unblock(&mut self) {
-        for share in &mut self.shares {
-            share.blocked = None;
-        }
-    }
-
     fn remove_record(&mut self, key: RecordKey) {
         self.records.push((key, None));
         self.quarantined -= 1;

@@ -46,5 +46,5 @@ fn uncommitted_views_are_never_evicted() {
     assert_eq!(views.entries.len(), 200);
     views.close(|_, _| {});
     views.evict(3);
-    assert_eq!(views.bytes(), 0);
+    assert_eq!(views.bytes, 0);
 }

@@ -27,20 +27,18 @@ fn has_fractions(value: &Value) -> bool {
 }
 
 pub(super) fn list<'v>(argument: &'v Value, location: &str, least: usize) -> Compiled<&'v [Value]> {
-    let items = argument.as_array().filter(|items| items.len() >= least);
-    let items =
-        items.ok_or_else(|| invalid(location, format!("must be a list of at least {least}")))?;
-    Ok(items)
+    let items = argument.as_array().map(Vec::as_slice);
+    let items = items.filter(|items| items.len() >= least);
+    items.ok_or_else(|| invalid(location, format!("must be a list of at least {least}")))
 }
 
 pub(super) fn fixed<'v, const N: usize>(
     argument: &'v Value,
     location: &str,
 ) -> Compiled<[&'v Value; N]> {
-    let items: Vec<&Value> = list(argument, location, N)?.iter().collect();
-    items
-        .try_into()
-        .map_err(|_| invalid(location, format!("must be a list of {N}")))
+    let items = list(argument, location, N)?.as_array::<N>();
+    let items = items.ok_or_else(|| invalid(location, format!("must be a list of {N}")))?;
+    Ok(items.each_ref())
 }
 
 /// The members `names` of an object that has these and no others.
@@ -52,14 +50,9 @@ pub(super) fn named_parts<'v, const N: usize>(
     let members = argument.as_object().filter(|members| members.len() == N);
     let parts: Option<Vec<&Value>> =
         members.and_then(|members| names.iter().map(|name| members.get(*name)).collect());
-    parts
-        .and_then(|parts| parts.try_into().ok())
-        .ok_or_else(|| {
-            invalid(
-                location,
-                format!("must be an object of {}", names.join(", ")),
-            )
-        })
+    let parts = parts.and_then(|parts| parts.try_into().ok());
+    let reason = || format!("must be an object of {}", names.join(", "));
+    parts.ok_or_else(|| invalid(location, reason()))
 }
 
 pub(super) fn text<'v>(argument: &'v Value, location: &str) -> Compiled<&'v str> {
@@ -109,13 +102,8 @@ pub(super) fn cap(argument: &Value, location: &str) -> Compiled<usize> {
 
 /// The number of decimal places.
 pub(super) fn scale(argument: &Value, location: &str) -> Compiled<u32> {
-    let scale = argument
-        .as_u64()
-        .and_then(|scale| u32::try_from(scale).ok());
-    scale.filter(|scale| *scale <= SCALE_MAX).ok_or_else(|| {
-        invalid(
-            location,
-            format!("scale must be a number up to {SCALE_MAX}"),
-        )
-    })
+    let scale = argument.as_u64().and_then(|it| u32::try_from(it).ok());
+    let scale = scale.filter(|scale| *scale <= SCALE_MAX);
+    let reason = || format!("scale must be a number up to {SCALE_MAX}");
+    scale.ok_or_else(|| invalid(location, reason()))
 }

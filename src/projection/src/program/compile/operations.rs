@@ -63,10 +63,8 @@ impl Compiler<'_> {
             return Ok((Node::Text(operation, node), Type::Text));
         }
         let mut each = |node: fn(Vec<Node>) -> Node, least, input, output| {
-            Ok((
-                node(self.several(argument, location, least, input)?),
-                output,
-            ))
+            let nodes = self.several(argument, location, least, input)?;
+            Ok((node(nodes), output))
         };
         match name {
             "coalesce" => each(Node::Coalesce, 1, Type::Any, Type::Any),
@@ -91,10 +89,10 @@ impl Compiler<'_> {
                 let parts = self.fixed(argument, location, [Type::Text, Type::Int, Type::Int])?;
                 Ok((Node::Slice(Box::new(parts)), Type::Text))
             }
-            "object" => Ok((
-                Node::Object(self.members(argument, location)?),
-                Type::Object,
-            )),
+            "object" => {
+                let members = self.members(argument, location)?;
+                Ok((Node::Object(members), Type::Object))
+            }
             "set" => self.set(argument, location),
             "remove" => self.remove(argument, location),
             "append" => self.append(argument, location),
@@ -208,10 +206,8 @@ impl Compiler<'_> {
         let condition = self.expect(condition, location, Type::Bool)?;
         let (then, one) = self.node(then, location)?;
         let (otherwise, other) = self.node(otherwise, location)?;
-        Ok((
-            Node::If(Box::new([condition, then, otherwise])),
-            one.or(other),
-        ))
+        let parts = Box::new([condition, then, otherwise]);
+        Ok((Node::If(parts), one.or(other)))
     }
 
     fn switch(&mut self, argument: &Value, location: &str) -> Compiled<Typed> {

@@ -3,9 +3,8 @@
 use serde_json::Value;
 
 use crate::{
-    program::node::EventField,
-    program::weight,
-    types::{Envelope, Text},
+    program::{node::EventField, weight},
+    types::{Envelope, Text, member},
 };
 
 pub(super) static NULL: Value = Value::Null;
@@ -90,15 +89,7 @@ impl PartialEq for Operand<'_> {
 
 /// The part of `value` at `path`, or null.
 pub(super) fn at<'a>(value: &'a Value, path: &[String]) -> &'a Value {
-    path.iter().fold(value, |value, name| match value {
-        Value::Object(members) => members.get(name).unwrap_or(&NULL),
-        Value::Array(items) => name
-            .parse()
-            .ok()
-            .and_then(|at: usize| items.get(at))
-            .unwrap_or(&NULL),
-        _ => &NULL,
-    })
+    member(value, path).unwrap_or(&NULL)
 }
 
 pub(super) fn event_field<'a>(

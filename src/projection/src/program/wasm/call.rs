@@ -49,13 +49,6 @@ pub(super) fn call<A: DeserializeOwned>(
     }
 }
 
-pub(super) fn contract(export: &str, reason: impl Into<String>) -> ProgramError {
-    ProgramError::Contract {
-        node: export.to_owned(),
-        reason: reason.into(),
-    }
-}
-
 struct Call<'m> {
     module: &'m Module,
     export: &'static str,
@@ -67,8 +60,9 @@ impl Call<'_> {
         self.charge(input.len())?;
         let output = self.exchange(input).map_err(|error| self.explain(&error))?;
         self.charge(output.len())?;
-        serde_json::from_slice(&output)
-            .map_err(|error| contract(self.export, format!("invalid answer: {error}")))
+        serde_json::from_slice(&output).map_err(|error| {
+            ProgramError::contract(self.export, format!("invalid answer: {error}"))
+        })
     }
 
     /// Writes `input` to the address that `alloc` returns, calls the function, and copies its answer.
@@ -103,7 +97,7 @@ impl Call<'_> {
                 bytes_max: MEMORY_BYTES_MAX,
             },
             None if trap == Some(TrapCode::OutOfFuel) => self.out_of_gas(),
-            None => contract(self.export, error.to_string()),
+            None => ProgramError::contract(self.export, error.to_string()),
         }
     }
 

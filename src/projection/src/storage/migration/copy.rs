@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use async_nats::jetstream::stream::RawMessageErrorKind;
 use serde::Deserialize;
 
 use super::{
@@ -14,7 +13,7 @@ use super::{
 use crate::{
     quarantine::{Body, Fault, Record, RecordKey},
     storage::{ViewStore, encode, of_table},
-    stream::StreamError,
+    stream::{StreamError, message},
     types::{TenantScope, ViewId, ViewTable},
 };
 
@@ -159,17 +158,10 @@ fn convert(
 /// The bytes of an event, if the stream still has it.
 fn fetch(sequence: u64, published: i128, target: &Target) -> Result<Option<Body>, MigrationError> {
     let fetched = target.ask(async {
-        let stream = target
-            .stream
-            .context()
-            .get_stream(&target.settings.stream)
-            .await;
+        let context = &target.stream.context;
+        let stream = context.get_stream(&target.settings.stream).await;
         let stream = stream.map_err(|error| StreamError::server("describe the stream", error))?;
-        match stream.get_raw_message(sequence).await {
-            Ok(message) => Ok(Some(message)),
-            Err(error) if matches!(error.kind(), RawMessageErrorKind::NoMessageFound) => Ok(None),
-            Err(error) => Err(StreamError::server("return a message", error)),
-        }
+        message(&stream, sequence).await
     });
     let message = fetched.map_err(|source| MigrationError::Stream {
         purpose: format!("copying the large event {sequence} into the quarantine"),

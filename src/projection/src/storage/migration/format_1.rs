@@ -322,12 +322,7 @@ fn check_history(
     };
     let (table, sequences) = (&generation.table, &head_start.sequences);
     tracing::info!(%table, ?sequences, "the shards have different checkpoints; each continues after its own");
-    let is_here = |number| {
-        generation
-            .parts
-            .iter()
-            .any(|part| part.shard.number == number)
-    };
+    let is_here = |number| generation.parts.iter().any(|it| it.shard.number == number);
     let missing = (0..sequences.len()).find(|number| !is_here(*number));
     // A node of several kept the folder of a shard that had moved to another one.
     if missing.is_none() && target.settings.node_address.is_none() {

@@ -69,10 +69,7 @@ fn migrate(target: &Target, format: u8, scratch: &Path) -> Result<(), MigrationE
     } else {
         format_2::migrate(&readers[0], &store)?;
     }
-    let marker = (
-        MIGRATED_FROM.to_vec(),
-        Some(format.to_string().into_bytes()),
-    );
+    let marker = (MIGRATED_FROM.to_vec(), Some(format.to_string().into()));
     store.write(store.tables.meta, &[marker])?;
     drop(store);
 
