@@ -47,8 +47,7 @@ pub(crate) fn trace_probe() -> Result<(), SupervisorError> {
     let mut command = Command::new("/proc/self/exe");
     command
         .arg(ContainerRole::ARGUMENT)
-        .env(sys::ROLE, sys::PROBE);
-    command
+        .env(sys::ROLE, sys::PROBE)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::null());

@@ -15,7 +15,7 @@ use std::{
     os::unix::fs::MetadataExt as _,
     sync::atomic::Ordering,
     thread,
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::{Duration, UNIX_EPOCH},
 };
 
 use rustix::time::{ClockId, clock_gettime};
@@ -68,12 +68,11 @@ impl Clock {
     pub(crate) fn new() -> io::Result<Self> {
         let vdso = Vdso::new()?;
         let (segment, page) = sys::share_clock_page()?;
-        let unpatched = BTreeSet::new();
         Ok(Self {
             segment,
             page,
             vdso,
-            unpatched,
+            unpatched: BTreeSet::new(),
             file_times: FileTimes::default(),
             timers: PosixTimers::default(),
         })
@@ -136,11 +135,8 @@ impl Clock {
         let pending = match call.number {
             call::CLOCK_GETTIME | call::GETTIMEOFDAY | call::TIME => {
                 // The vDSO falls back to a call for some clock sources, and the stub corrects that result.
-                let is_raw = self
-                    .vdso
-                    .contains(tracee, call.instruction)
-                    .map(|inside| !inside);
-                is_raw.map(|is_raw| is_raw.then_some(Pending::Read(*call)))
+                let is_in_vdso = self.vdso.contains(tracee, call.instruction);
+                is_in_vdso.map(|inside| (!inside).then_some(Pending::Read(*call)))
             }
             number if call::STATS.contains(&number) => {
                 Ok(self.file_times.has_jumps().then_some(Pending::Stat(*call)))
@@ -283,9 +279,7 @@ fn next_tick_ns() -> i128 {
 }
 
 fn true_time_ns() -> i128 {
-    let time = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default();
+    let time = UNIX_EPOCH.elapsed().unwrap_or_default();
     time.as_nanos().cast_signed()
 }
 

@@ -71,17 +71,11 @@ fn supervise(socket: &Path) -> io::Result<()> {
 fn enter(socket: &Path, scope: &Scope) -> io::Result<()> {
     // Before `main`, not every C library gives the arguments to Rust.
     let line = fs::read("/proc/self/cmdline")?;
-    let words = line
-        .strip_suffix(&[0])
-        .unwrap_or(&line)
-        .split(|it| *it == 0);
+    let words = line.trim_suffix(&[0]).split(|it| *it == 0);
     let words = words.map(OsStr::from_bytes);
-    let mut words = words
-        .skip_while(|it| *it != ContainerRole::ARGUMENT)
-        .skip(1);
-    let program = words
-        .next()
-        .ok_or_else(|| io::Error::other("the image has no command"))?;
+    let mut words = words.skip_while(|it| *it != ContainerRole::ARGUMENT);
+    let missing = || io::Error::other("the image has no command");
+    let program = words.nth(1).ok_or_else(missing)?;
     let explained = |action: &str, error: io::Error| {
         io::Error::other(format!("cannot {action} {}: {error}", program.display()))
     };
@@ -92,8 +86,6 @@ fn enter(socket: &Path, scope: &Scope) -> io::Result<()> {
     };
     attach().map_err(|error| explained("supervise", error))?;
     let mut command = Command::new(program);
-    Err(explained(
-        "run",
-        command.args(words).env_remove(sys::ROLE).exec(),
-    ))
+    let error = command.args(words).env_remove(sys::ROLE).exec();
+    Err(explained("run", error))
 }

@@ -70,7 +70,7 @@ pub(crate) struct Disk {
     next_writeback: Instant,
     writes: Writes,
     /// The files that have had a shared mapping.
-    mapped: HashSet<FileId>,
+    pub(crate) mapped: HashSet<FileId>,
     /// Whether one of them could be written through it.
     pub(crate) has_writable_mapping: bool,
     /// The files with the output of the node.
@@ -140,10 +140,7 @@ impl Disk {
 
     /// The time until [`Disk::tick`] has work.
     pub(crate) fn next_tick(&self) -> Option<Duration> {
-        let left = || {
-            self.next_writeback
-                .saturating_duration_since(Instant::now())
-        };
+        let left = || self.next_writeback.duration_since(Instant::now());
         (!self.log.is_empty() || !self.folders.is_empty()).then(left)
     }
 
@@ -192,12 +189,11 @@ impl Disk {
         }
         if self.writes.followed() == 0 {
             let data = self.folder.path().to_owned();
-            return Err(
-                match log.names(Entry::has_large_mapping).into_iter().next() {
-                    Some(example) => SupervisorError::OnlyMapped { example },
-                    None => SupervisorError::NoWrites { data },
-                },
-            );
+            let example = log.names(Entry::has_large_mapping).into_iter().next();
+            return Err(match example {
+                Some(example) => SupervisorError::OnlyMapped { example },
+                None => SupervisorError::NoWrites { data },
+            });
         }
         let names = self.undoes_names(loss).then(|| folders.names());
         let undone = log.undo(cut, loss, &self.folder, names, &mut |it| it.apply())?;

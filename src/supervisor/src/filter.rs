@@ -93,23 +93,11 @@ pub(crate) fn compile(scope: &Scope, notifies: bool, has_boot_id: bool) -> Vec<s
 type Rule = Vec<sock_filter>;
 
 fn disk_rules(notifies: bool) -> Vec<Rule> {
-    let shared_file = Condition::Masked {
-        argument: 3,
-        mask: (libc::MAP_SHARED | libc::MAP_ANONYMOUS).cast_unsigned(),
-        value: libc::MAP_SHARED.cast_unsigned(),
-    };
+    let shared_file = masked(3, libc::MAP_SHARED | libc::MAP_ANONYMOUS, libc::MAP_SHARED);
     // The kernel refuses an address within a page, and other flags.
     let valid_sync = [
-        Condition::Masked {
-            argument: 0,
-            mask: 0xfff,
-            value: 0,
-        },
-        Condition::Masked {
-            argument: 2,
-            mask: !libc::MS_INVALIDATE.cast_unsigned(),
-            value: libc::MS_SYNC.cast_unsigned(),
-        },
+        masked(0, 0xfff, 0),
+        masked(2, !libc::MS_INVALIDATE, libc::MS_SYNC),
     ];
     let mut rules = Vec::new();
     for number in FREQUENT_CALLS {
@@ -136,11 +124,8 @@ fn disk_rules(notifies: bool) -> Vec<Rule> {
 }
 
 fn boot_rules() -> [Rule; 3] {
-    let reads_file = |argument| Condition::Masked {
-        argument,
-        mask: (libc::O_ACCMODE | libc::O_DIRECTORY | libc::O_PATH).cast_unsigned(),
-        value: 0,
-    };
+    let other_uses = libc::O_ACCMODE | libc::O_DIRECTORY | libc::O_PATH;
+    let reads_file = |argument| masked(argument, other_uses, 0);
     [
         trace(call::OPEN, &[reads_file(1)]),
         trace(call::OPENAT, &[reads_file(2)]),
@@ -151,11 +136,7 @@ fn boot_rules() -> [Rule; 3] {
 fn clock_rules() -> Vec<Rule> {
     let absolute = has(1, libc::TIMER_ABSTIME);
     let wall_futex = has(1, libc::FUTEX_CLOCK_REALTIME);
-    let lock_pi = Condition::Masked {
-        argument: 1,
-        mask: libc::FUTEX_CMD_MASK.cast_unsigned(),
-        value: libc::FUTEX_LOCK_PI.cast_unsigned(),
-    };
+    let lock_pi = masked(1, libc::FUTEX_CMD_MASK, libc::FUTEX_LOCK_PI);
     let mut rules = vec![
         trace(call::FUTEX, &[wall_futex, Condition::NotNull(3)]),
         trace(call::FUTEX, &[lock_pi, Condition::NotNull(3)]),
@@ -188,22 +169,20 @@ enum Condition {
     NotNull(u32),
 }
 
-fn has(argument: u32, flag: i32) -> Condition {
-    let (mask, value) = (flag.cast_unsigned(), flag.cast_unsigned());
+fn masked(argument: u32, mask: i32, value: i32) -> Condition {
     Condition::Masked {
         argument,
-        mask,
-        value,
+        mask: mask.cast_unsigned(),
+        value: value.cast_unsigned(),
     }
 }
 
+fn has(argument: u32, flag: i32) -> Condition {
+    masked(argument, flag, flag)
+}
+
 fn equals(argument: u32, value: u32) -> Condition {
-    let mask = u32::MAX;
-    Condition::Masked {
-        argument,
-        mask,
-        value,
-    }
+    masked(argument, !0, value.cast_signed())
 }
 
 fn trace(number: u32, conditions: &[Condition]) -> Rule {

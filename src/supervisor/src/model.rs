@@ -24,10 +24,8 @@ impl Scope {
     pub fn new(data: Option<PathBuf>, clock: bool) -> Self {
         Self {
             data,
-            copy: None,
-            has_home: false,
             clock,
-            keeps_power: false,
+            ..Self::default()
         }
     }
 }
@@ -205,11 +203,16 @@ impl CrashPoint {
 
     /// `before`, `while` or `after`.
     pub fn side(&self) -> &'static str {
-        match (self.is_within, self.is_after) {
-            (true, _) => "while",
-            (false, true) => "after",
-            (false, false) => "before",
-        }
+        side(self.is_within, self.is_after)
+    }
+}
+
+/// The word for a time relative to a call.
+pub(crate) fn side(is_within: bool, is_after: bool) -> &'static str {
+    match (is_within, is_after) {
+        (true, _) => "while",
+        (false, true) => "after",
+        (false, false) => "before",
     }
 }
 

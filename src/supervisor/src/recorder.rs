@@ -250,7 +250,7 @@ impl Recorder {
             return Ok(Restored::IdInUse);
         }
         self.scanned
-            .renew(&self.root, &[], disk.mapped(), &mut self.archive)?;
+            .renew(&self.root, &[], &disk.mapped, &mut self.archive)?;
         let present = self.scanned.save_for_restore(&mut self.archive);
         disk.reset();
         let durable = saved.durable.unwrap_or(saved.root);
@@ -313,9 +313,8 @@ impl Recorder {
         wanted: Id,
         on_write: &mut dyn FnMut(&Path, Range<u64>) -> io::Result<()>,
     ) -> io::Result<()> {
-        let archive = &self.archive;
         let mut restore = Restore {
-            archive,
+            archive: &self.archive,
             root,
             on_write,
         };
@@ -332,13 +331,11 @@ impl Recorder {
         let mut deleted = Vec::new();
         if !losses.is_empty() {
             disk.catch_up();
-            deleted.extend(
-                disk.names_at_stake(Loss::All)
-                    .filter_map(NameChange::deleted),
-            );
+            let names = disk.names_at_stake(Loss::All);
+            deleted.extend(names.filter_map(NameChange::deleted));
         }
         self.scanned
-            .renew(&self.root, &deleted, disk.mapped(), &mut self.archive)?;
+            .renew(&self.root, &deleted, &disk.mapped, &mut self.archive)?;
         still.processes.extend(self.earlier_processes.iter());
         let processes: Rc<[Pid]> = still.processes.into();
         let whole = self.scanned.tree.save(&mut self.archive);

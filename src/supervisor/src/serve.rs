@@ -123,7 +123,7 @@ fn answer(tracer: &mut Tracer, request: Request, output: &File) -> io::Result<()
             protocol::send(output, &Answer::Ok(()))
         }
         Request::SetSyncs(syncs) => protocol::send(output, &tracer.set_syncs(syncs)),
-        Request::DisturbedSyncs => protocol::send(output, &Answer::Ok(tracer.disturbed_syncs())),
+        Request::DisturbedSyncs => protocol::send(output, &Answer::Ok(tracer.syncs.disturbed)),
         Request::SetClock(offset_ns) => protocol::send(output, &tracer.set_clock(offset_ns)),
         Request::Clock => protocol::send(output, &tracer.clock().map(|it| it.report())),
         Request::IsPaused(process) => {

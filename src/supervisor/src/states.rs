@@ -11,7 +11,7 @@ use std::{
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
-use crate::{CallCount, Loss, PastCalls, Undone};
+use crate::{CallCount, Loss, PastCalls, Undone, model::side};
 
 /// What a recording saves, beside the states of kills.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
@@ -97,16 +97,9 @@ pub enum Restored {
 impl Moment {
     /// The place of the crash that leaves one of its states, such as `after it renames wal.tmp`.
     pub fn place_of(&self, state: &State) -> String {
-        let side = match (state.is_cut, self.is_after) {
-            (true, _) => "while",
-            (false, true) => "after",
-            (false, false) => "before",
-        };
-        format!(
-            "{side} it {} {}",
-            self.call.call,
-            self.call.example.display()
-        )
+        let side = side(state.is_cut, self.is_after);
+        let CallCount { call, example, .. } = &self.call;
+        format!("{side} it {call} {}", example.display())
     }
 
     /// Its time, or a few microseconds before that.

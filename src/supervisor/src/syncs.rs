@@ -12,7 +12,7 @@ use crate::{FileCall, Syncs, disk::SyncCall, tracee::Tracee};
 #[derive(Debug, Default)]
 pub(crate) struct SyncQueue {
     setting: Syncs,
-    disturbed: u64,
+    pub(crate) disturbed: u64,
     /// The oldest comes first.
     waiting: Vec<Waiting>,
 }
@@ -29,10 +29,6 @@ pub(crate) struct Waiting {
 impl SyncQueue {
     pub(crate) fn is_normal(&self) -> bool {
         self.setting == Syncs::Normal
-    }
-
-    pub(crate) fn disturbed(&self) -> u64 {
-        self.disturbed
     }
 
     /// Counts a write that was made to fail.

@@ -56,10 +56,7 @@ pub(crate) fn install_notifying_filter(filter: &[libc::sock_filter]) -> io::Resu
 
 fn seccomp(filter: &[libc::sock_filter], flags: c_ulong) -> io::Result<c_long> {
     let program = libc::sock_fprog {
-        len: filter
-            .len()
-            .try_into()
-            .or(Err(io::ErrorKind::InvalidInput))?,
+        len: u16::try_from(filter.len()).or(Err(io::ErrorKind::InvalidInput))?,
         filter: filter.as_ptr().cast_mut(),
     };
     let mode = c_long::from(libc::SECCOMP_SET_MODE_FILTER);
@@ -81,12 +78,8 @@ pub(crate) fn receive_notification(listener: BorrowedFd<'_>) -> io::Result<libc:
     // SAFETY: zeroes are valid for this plain structure, which is the one that the request writes.
     unsafe {
         let mut received: libc::seccomp_notif = mem::zeroed();
-        checked(libc::ioctl(
-            listener.as_raw_fd(),
-            request,
-            &raw mut received,
-        ))
-        .map(|_| received)
+        let result = libc::ioctl(listener.as_raw_fd(), request, &raw mut received);
+        checked(result).map(|_| received)
     }
 }
 
@@ -213,11 +206,8 @@ pub(crate) struct ClockPage {
 pub(crate) fn share_clock_page() -> io::Result<(c_int, &'static ClockPage)> {
     // SAFETY: the segment is large enough, aligned to a page, zeroed and never detached. It holds only atomics, for which any bytes are valid.
     unsafe {
-        let id = checked(libc::shmget(
-            libc::IPC_PRIVATE,
-            size_of::<ClockPage>(),
-            0o600,
-        ))?;
+        let bytes = size_of::<ClockPage>();
+        let id = checked(libc::shmget(libc::IPC_PRIVATE, bytes, 0o600))?;
         let address = libc::shmat(id, ptr::null(), 0);
         let attached = checked(address.addr().cast_signed() as i64);
         // Linux still lets processes attach a removed segment.

@@ -163,13 +163,8 @@ pub(crate) fn mapping_range(line: &str) -> Option<std::ops::Range<u64>> {
 }
 
 pub(crate) fn words(bytes: &[u8]) -> Vec<u64> {
-    bytes
-        .as_chunks()
-        .0
-        .iter()
-        .copied()
-        .map(u64::from_le_bytes)
-        .collect()
+    let (words, _) = bytes.as_chunks();
+    words.iter().copied().map(u64::from_le_bytes).collect()
 }
 
 /// Treats a missing file as no error.

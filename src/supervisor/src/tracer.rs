@@ -49,7 +49,7 @@ pub(crate) struct Tracer {
     threads: HashMap<Tracee, Thread>,
     disk: Option<Disk>,
     clock: Option<Clock>,
-    syncs: SyncQueue,
+    pub(crate) syncs: SyncQueue,
     pub(crate) points: Points,
     /// From its first recording on.
     recorder: Option<Recorder>,
@@ -180,10 +180,6 @@ impl Tracer {
         self.syncs.set(syncs)
     }
 
-    pub(crate) fn disturbed_syncs(&self) -> u64 {
-        self.syncs.disturbed()
-    }
-
     pub(crate) fn clock(&mut self) -> Result<&mut Clock, SupervisorError> {
         let missing = || io::Error::other("it was started without a clock");
         let clock = self.clock.as_mut().ok_or_else(missing);
@@ -223,21 +219,16 @@ impl Tracer {
     }
 
     pub(crate) fn is_resumed(&self, process: u32) -> bool {
-        let threads = self.threads_of(process);
-        !threads
-            .iter()
-            .any(|(_, thread)| thread.is_some_and(|thread| thread.is_paused))
+        let mut threads = self.threads_of(process).into_iter();
+        !threads.any(|(_, thread)| thread.is_some_and(|thread| thread.is_paused))
     }
 
     /// A new thread has no state before its first stop.
     fn threads_of(&self, process: u32) -> Vec<(Tracee, Option<&Thread>)> {
         let process = i32::try_from(process).ok().and_then(Pid::from_raw);
-        let threads = process
-            .into_iter()
-            .flat_map(|process| Tracee(process).live_threads());
-        threads
-            .map(|tracee| (tracee, self.threads.get(&tracee)))
-            .collect()
+        let threads = process.map_or_default(|process| Tracee(process).live_threads());
+        let with_state = |tracee| (tracee, self.threads.get(&tracee));
+        threads.into_iter().map(with_state).collect()
     }
 
     pub(crate) fn disk(&mut self, action: &str) -> Result<&mut Disk, SupervisorError> {

@@ -61,19 +61,14 @@ impl Timeout {
         };
         let original = call.arguments[argument];
         let mut words = tracee.read_words(original, count)?.unwrap_or_default();
-        let Some(deadline) = words
-            .last_chunk_mut()
-            .filter(|deadline| is_time(**deadline))
-        else {
+        let Some(deadline) = words.last_chunk_mut().filter(|it| is_time(**it)) else {
             return Ok(None);
         };
         *deadline = split(join(deadline[0], deadline[1]) - offset_ns);
         let copy = place_below(tracee, call.stack, &words)?;
-        tracee.set(&[(Register::Argument(argument), copy)])?;
-        Ok(Some(Pending::Restore(
-            Register::Argument(argument),
-            original,
-        )))
+        let register = Register::Argument(argument);
+        tracee.set(&[(register, copy)])?;
+        Ok(Some(Pending::Restore(register, original)))
     }
 }
 

@@ -62,11 +62,7 @@ impl Vdso {
         let base = base(tracee)?.ok_or_else(missing)?;
         let mut image = self.image.clone();
         let addresses = [page, base + self.clock_gettime, base + self.gettimeofday];
-        put(
-            &mut image,
-            self.stub(),
-            addresses.map(u64::to_le_bytes).as_flattened(),
-        );
+        put_words(&mut image, self.stub(), &addresses);
         tracee.write(base, &image)
     }
 
@@ -100,7 +96,7 @@ impl Vdso {
             };
             let value = offset_in(original, symbol) + offset_of!(Sym64<LE>, st_value);
             let function = (vdso.stub() + function) as u64;
-            put(&mut vdso.image, value, &function.to_le_bytes());
+            put_words(&mut vdso.image, value, &[function]);
         }
         (vdso.clock_gettime != 0 && vdso.gettimeofday != 0).then_some(vdso)
     }
@@ -118,24 +114,13 @@ impl Vdso {
         put(&mut self.image, stub, &sys::clock_stub());
         // `p_memsz` follows `p_filesz`.
         let sizes = offset_in(original, loaded) + offset_of!(ProgramHeader64<LE>, p_filesz);
-        put(
-            &mut self.image,
-            sizes,
-            [(original.len() as u64).to_le_bytes(); 2].as_flattened(),
-        );
+        put_words(&mut self.image, sizes, &[original.len() as u64; 2]);
         let sections = header.section_headers(LE, original).ok()?;
         if offset_in(original, sections.first()?) + size_of_val(sections) > stub {
             // Loaders need no sections, but must not find damaged ones. `e_shstrndx` follows `e_shnum`.
-            put(
-                &mut self.image,
-                offset_of!(FileHeader64<LE>, e_shoff),
-                &[0; 8],
-            );
-            put(
-                &mut self.image,
-                offset_of!(FileHeader64<LE>, e_shnum),
-                &[0; 4],
-            );
+            let image = &mut self.image;
+            put(image, offset_of!(FileHeader64<LE>, e_shoff), &[0; 8]);
+            put(image, offset_of!(FileHeader64<LE>, e_shnum), &[0; 4]);
         }
         Some(())
     }
@@ -159,4 +144,9 @@ fn offset_in<T>(image: &[u8], part: &T) -> usize {
 
 fn put(image: &mut [u8], offset: usize, bytes: &[u8]) {
     image[offset..][..bytes.len()].copy_from_slice(bytes);
+}
+
+fn put_words(image: &mut [u8], offset: usize, words: &[u64]) {
+    let bytes: Vec<u8> = words.iter().flat_map(|word| word.to_le_bytes()).collect();
+    put(image, offset, &bytes);
 }

@@ -48,9 +48,7 @@ impl Changes {
     }
 
     pub(super) fn has_resizes(&self) -> bool {
-        self.list
-            .iter()
-            .any(|it| matches!(it.kind, Kind::Resize(_)))
+        self.list.iter().any(Change::is_resize)
     }
 
     pub(super) fn add(&mut self, change: Change) {
@@ -130,8 +128,7 @@ impl Changes {
     }
 
     pub(super) fn commit_resizes(&mut self, is_due: impl Fn(&Change) -> bool) {
-        let is_resize = |it: &Change| matches!(it.kind, Kind::Resize(_));
-        let resizes = self.list.extract_if(.., |it| is_resize(it) && is_due(it));
+        let resizes = self.list.extract_if(.., |it| it.is_resize() && is_due(it));
         for resize in resizes.collect::<Vec<_>>() {
             if let Kind::Resize(Some(size)) = resize.kind {
                 self.commit_size(resize.number, size);
@@ -167,6 +164,10 @@ impl Changes {
 }
 
 impl Change {
+    pub(super) fn is_resize(&self) -> bool {
+        matches!(self.kind, Kind::Resize(_))
+    }
+
     /// An estimate of its memory.
     pub(super) fn bytes(&self) -> usize {
         size_of::<Self>() + self.earlier.len()
@@ -226,12 +227,8 @@ pub(super) fn whole_pages(range: &Range<u64>) -> Range<u64> {
 /// The offsets of the pages that `range` touches in a file of this `size`.
 pub(super) fn pages(range: &Range<u64>, size: u64) -> impl Iterator<Item = u64> + use<> {
     let range = overlap(range, &(0..size));
-    let pages = if range.is_empty() {
-        0..0
-    } else {
-        whole_pages(&range)
-    };
-    pages.step_by(index(PAGE_BYTES))
+    let pages = (!range.is_empty()).then(|| whole_pages(&range));
+    pages.unwrap_or_default().step_by(index(PAGE_BYTES))
 }
 
 pub(crate) fn index(offset: u64) -> usize {

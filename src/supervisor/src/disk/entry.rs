@@ -181,10 +181,8 @@ impl Entry {
 
     /// Releases the changes that are `due`, which must be the oldest ones, although they are not durable.
     pub(super) fn give_up(&mut self, is_due: impl Fn(&Change) -> bool) {
-        let due = self
-            .changes
-            .iter()
-            .filter(|it| it.kind != Kind::Dropped && is_due(it));
+        let changes = self.changes.iter();
+        let due = changes.filter(|it| it.kind != Kind::Dropped && is_due(it));
         let unsaved = due.fold(self.unsaved.take(), |all, change| {
             let all = all.as_ref().unwrap_or(change);
             Some(Change {

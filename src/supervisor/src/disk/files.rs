@@ -96,11 +96,8 @@ impl Stamp {
     pub(super) fn of(handle: &OwnedFd) -> Option<Self> {
         let wanted = StatxFlags::SIZE | StatxFlags::CTIME;
         let status = statx(handle, "", AtFlags::EMPTY_PATH, wanted).ok()?;
-        Some(Self(
-            status.stx_size,
-            status.stx_ctime.tv_sec,
-            status.stx_ctime.tv_nsec,
-        ))
+        let changed = status.stx_ctime;
+        Some(Self(status.stx_size, changed.tv_sec, changed.tv_nsec))
     }
 }
 
@@ -329,11 +326,6 @@ fn root(tracee: Tracee) -> io::Result<OwnedFd> {
 
 /// Resolves absolute symbolic links within `root` too, where a plain path would return to the supervisor's mounts.
 fn open_in(root: &OwnedFd, path: &Path, flags: OFlags) -> Result<OwnedFd, Errno> {
-    openat2(
-        root,
-        path,
-        OFlags::PATH | flags,
-        Mode::empty(),
-        ResolveFlags::IN_ROOT,
-    )
+    let flags = OFlags::PATH | flags;
+    openat2(root, path, flags, Mode::empty(), ResolveFlags::IN_ROOT)
 }

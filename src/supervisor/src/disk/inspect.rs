@@ -2,8 +2,6 @@
 
 use std::{io, ops::Range, path::PathBuf};
 
-use rustix::fs::FileType;
-
 use super::{
     Disk,
     files::{FileId, Found, Inode, PathArgument, is_temporary, link_to},
@@ -149,21 +147,17 @@ impl Disk {
                 is_writable,
             } => {
                 let inode = self.track(tracee, &tracee.descriptor(descriptor), is_writable)?;
-                Ok(inode.map(|it| {
-                    unnamed(if is_writable {
-                        Action::Map(vec![it.id])
-                    } else {
-                        Action::MapReadOnly(it.id)
-                    })
-                }))
+                Ok(match inode {
+                    Some(it) if is_writable => Some(unnamed(Action::Map(vec![it.id]))),
+                    other => other.map(|it| unnamed(Action::MapReadOnly(it.id))),
+                })
             }
             // Allocators make many such calls, and the list of mappings is long.
             Operation::Unprotect(_) if !self.log.has_read_only_mapping() => Ok(None),
             Operation::Unprotect(addresses) => {
                 let (ranges, _) = self.mapped_ranges(tracee, &addresses)?;
-                Ok(Some(unnamed(Action::Map(
-                    ranges.iter().map(|it| it.0).collect(),
-                ))))
+                let files = ranges.iter().map(|it| it.0).collect();
+                Ok(Some(unnamed(Action::Map(files))))
             }
             Operation::Foreign => Err(io::Error::other("it uses a 32-bit interface")),
         }
@@ -330,10 +324,6 @@ impl Disk {
             point: name.map(|it| (FileCall::Renames, it)),
         }))
     }
-}
-
-pub(super) fn is_folder(inode: &Inode) -> bool {
-    inode.kind == FileType::Directory
 }
 
 fn unnamed(action: Action) -> Inspected {

@@ -4,7 +4,7 @@
 
 use std::{io, rc::Rc, time::Instant};
 
-use rustix::fs::fstatvfs;
+use rustix::fs::{FileType, fstatvfs};
 
 use super::{
     Disk,
@@ -12,7 +12,6 @@ use super::{
     entry::{Entry, can_save},
     files::{FileId, Inode, in_data},
     folders::NameChange,
-    inspect::is_folder,
     operation::Resize,
 };
 use crate::Loss;
@@ -122,7 +121,7 @@ impl Disk {
         inodes: [Option<Inode>; 2],
     ) -> io::Result<()> {
         for inode in inodes.into_iter().flatten() {
-            if is_folder(&inode) {
+            if inode.kind == FileType::Directory {
                 self.log.update_names(&self.folder);
             }
             self.release([inode.id]);

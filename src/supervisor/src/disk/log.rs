@@ -97,8 +97,7 @@ impl Log {
     }
 
     fn count_bytes(&mut self) -> usize {
-        let changes = self.files.values().flat_map(|it| it.changes.iter());
-        self.counter.bytes = changes.map(Change::bytes).sum();
+        self.counter.bytes = self.changes().map(Change::bytes).sum();
         self.counter.bytes
     }
 
@@ -240,9 +239,8 @@ impl Log {
                     bytes,
                     is_replacement: file.entry.is_replacement && !is_restored,
                 });
-                undone.oldest = undone
-                    .oldest
-                    .max(Some(cut.saturating_duration_since(oldest)));
+                let age = cut.saturating_duration_since(oldest);
+                undone.oldest = undone.oldest.max(Some(age));
             }
         }
         Ok(undone)

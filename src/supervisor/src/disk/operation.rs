@@ -211,13 +211,10 @@ impl Resize {
         } else if mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE) != 0 {
             Self::Zero(range)
         } else {
+            let keeps_size = mode & FALLOC_FL_KEEP_SIZE != 0;
             Self::Allocate {
                 bytes: range.end - range.start,
-                size: if mode & FALLOC_FL_KEEP_SIZE == 0 {
-                    range.end
-                } else {
-                    0
-                },
+                size: if keeps_size { 0 } else { range.end },
             }
         }
     }
@@ -301,10 +298,7 @@ impl Length {
             Self::Bytes(bytes) => return Ok(bytes),
             Self::Buffers { address, count } => (address, usize::try_from(count)),
         };
-        let count = count
-            .ok()
-            .filter(|&count| count <= BUFFERS_MAX)
-            .unwrap_or(0);
+        let count = count.ok().filter(|&it| it <= BUFFERS_MAX).unwrap_or(0);
         let buffers = tracee.read_words(address, 2 * count)?.unwrap_or_default();
         let lengths = buffers.into_iter().skip(1).step_by(2);
         Ok(lengths.fold(0, u64::saturating_add))

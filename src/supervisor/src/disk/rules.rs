@@ -142,14 +142,13 @@ impl Disk {
             Exit::DirectWrite(file, parts) => self.end_direct_write(file, &parts),
             Exit::UnknownOpen(number) => {
                 let descriptor = i32::try_from(result).unwrap_or(-1);
-                self.track_descriptor(tracee, descriptor)
-                    .and_then(|inode| match inode {
-                        Some(inode) => {
-                            self.commit_journal();
-                            self.end_resize(inode.id, &Resize::Open, number, result)
-                        }
-                        None => Ok(()),
-                    })
+                match self.track_descriptor(tracee, descriptor) {
+                    Ok(Some(inode)) => {
+                        self.commit_journal();
+                        self.end_resize(inode.id, &Resize::Open, number, result)
+                    }
+                    other => other.map(drop),
+                }
             }
         };
         self.unless_hidden(tracee, left.map(Some));

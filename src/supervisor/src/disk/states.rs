@@ -9,7 +9,7 @@ use std::{
 };
 
 use super::{
-    Disk, FileId, Inspected, NameChange, Operation, Rollback,
+    Disk, Inspected, NameChange, Operation, Rollback,
     changes::{Kind, pages},
     files::{Inode, hold, link_to},
     folders::Folders,
@@ -32,10 +32,6 @@ impl Disk {
 
     pub(crate) fn writes(&self) -> u64 {
         self.writes.in_data
-    }
-
-    pub(crate) fn mapped(&self) -> &HashSet<FileId> {
-        &self.mapped
     }
 
     /// Why a copy of the folder cannot stand for a crash.
@@ -64,11 +60,8 @@ impl Disk {
             return None;
         };
         let place = to.place(tracee, &mut self.folder).ok()??;
-        Some(
-            fs::read_link(link_to(&place.handle))
-                .ok()?
-                .join(place.file_name),
-        )
+        let folder = fs::read_link(link_to(&place.handle)).ok()?;
+        Some(folder.join(place.file_name))
     }
 
     /// The folder outside from which `operation` moves a file in.
@@ -124,9 +117,8 @@ impl Disk {
             return Err(io::Error::other(doubt.clone()));
         }
         let names = self.undoes_names(loss).then(|| self.folders.names());
-        let undone = self
-            .log
-            .undo(Instant::now(), loss, &self.folder, names, apply);
+        let now = Instant::now();
+        let undone = self.log.undo(now, loss, &self.folder, names, apply);
         let undone = undone.map_err(io::Error::other)?;
         match undone.incomplete.first() {
             None => Ok(undone),

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{Disk, Inspected, changes::Kind, inspect::Action};
+use super::{Disk, Inspected, inspect::Action};
 use crate::{
     FileCall, Loss,
     past::{Fate, PastCall, PastCalls},
@@ -51,11 +51,8 @@ impl Trail {
         }
         if self.entries.len() == ENTRIES_MAX {
             // A failed call explains what has followed it, however much that is.
-            let oldest = self
-                .entries
-                .iter()
-                .take(SHOWN_MAX)
-                .position(|(it, _)| it.fate == Fate::Kept);
+            let mut first = self.entries.iter().take(SHOWN_MAX);
+            let oldest = first.position(|(it, _)| it.fate == Fate::Kept);
             let index = oldest.unwrap_or(SHOWN_MAX);
             self.entries.remove(index);
             self.entries[index].0.follows_gap = true;
@@ -121,10 +118,7 @@ impl Disk {
 
     /// The changes that `loss` takes, and those among which it chooses.
     fn numbers_lost_by(&self, loss: Loss) -> (BTreeSet<u64>, BTreeSet<u64>) {
-        let (resizes, writes): (Vec<_>, Vec<_>) = self
-            .log
-            .changes()
-            .partition(|it| matches!(it.kind, Kind::Resize(_)));
+        let (resizes, writes): (Vec<_>, Vec<_>) = self.log.changes().partition(|it| it.is_resize());
         let mut writes = writes.into_iter().map(|it| it.number).collect();
         let mut lost = BTreeSet::new();
         if self.undoes_names(loss) {

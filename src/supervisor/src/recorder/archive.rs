@@ -95,13 +95,11 @@ impl Archive {
         let (id, is_new) = self.nodes.insert_full(node);
         if is_new {
             self.digests.push(match &self.nodes[id] {
-                Node::File(Content {
-                    properties: it,
-                    size,
-                    chunks,
-                }) => self
-                    .hasher
-                    .hash_one((it.mode, &it.attributes, size, chunks)),
+                Node::File(file) => {
+                    let it = &file.properties;
+                    self.hasher
+                        .hash_one((it.mode, &it.attributes, file.size, &file.chunks))
+                }
                 Node::Folder(it, entries) => {
                     let below = entries.iter().map(|(name, id)| (name, self.digests[*id]));
                     self.hasher

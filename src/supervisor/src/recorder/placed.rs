@@ -54,10 +54,7 @@ impl Placed {
         }
         // Another name of the file must not be written through this one.
         let stamp = found.filter(|it| it.nlink() == 1).map(|it| Stamp::of(&it));
-        let known = self
-            .0
-            .get(path)
-            .filter(|(_, it)| Some(it) == stamp.as_ref());
+        let known = self.0.get(path).filter(|it| Some(&it.1) == stamp.as_ref());
         let present = known.map(|(id, _)| *id);
         if present == Some(wanted) {
             return Ok(());

@@ -131,10 +131,8 @@ impl Sampler {
     fn rule(&self) -> impl Fn(u64) -> bool + use<> {
         let seed = self.seed;
         let (first, every) = if self.is_of_command {
-            (
-                FIRST_CALLS_OF_COMMAND,
-                1 << (self.moments / MOMENTS_AT_ONE_RATE),
-            )
+            let halvings = self.moments / MOMENTS_AT_ONE_RATE;
+            (FIRST_CALLS_OF_COMMAND, 1 << halvings)
         } else {
             (FIRST_CALLS, 1)
         };

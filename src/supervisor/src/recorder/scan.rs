@@ -10,6 +10,7 @@ use std::{
         unix::{ffi::OsStrExt as _, fs::MetadataExt as _},
     },
     path::Path,
+    rc::Rc,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
@@ -102,14 +103,10 @@ impl Scan<'_> {
                 let inner = self.visit(&entry.path(), &entry.metadata()?)?;
                 entries.insert(entry.file_name(), inner);
             }
-            let properties = properties(path, metadata)?;
-            Inode::Folder(
-                Folder {
-                    properties,
-                    entries,
-                }
-                .into(),
-            )
+            Inode::Folder(Rc::new(Folder {
+                properties: properties(path, metadata)?,
+                entries,
+            }))
         } else if metadata.is_symlink() {
             Inode::Other(self.archive.add(Node::Symlink(fs::read_link(path)?)))
         } else {
@@ -134,9 +131,8 @@ impl Scan<'_> {
 
     fn visit_file(&mut self, path: &Path, metadata: &Metadata) -> io::Result<Id> {
         let file = FileId::of(metadata);
-        let stamp = self
-            .stamp(metadata)
-            .filter(|_| !self.mapped.contains(&file));
+        let is_mapped = self.mapped.contains(&file);
+        let stamp = self.stamp(metadata).filter(|_| !is_mapped);
         self.result.stamps.extend(stamp.map(|it| (file, it)));
         self.result
             .linked
@@ -187,11 +183,8 @@ impl Scan<'_> {
         let Node::File(content) = self.archive.get(id) else {
             unreachable!("it was saved as a file");
         };
-        self.count(
-            metadata
-                .len()
-                .min(content.chunks.len() as u64 * CHUNK_BYTES),
-        )
+        let saved = content.chunks.len() as u64 * CHUNK_BYTES;
+        self.count(metadata.len().min(saved))
     }
 
     fn count(&mut self, bytes: u64) -> io::Result<()> {

@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// The work at the exit of a file call.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Exit {
     pending: Option<Pending>,
     /// Its name, if the crash point waits for its end.
@@ -85,11 +85,10 @@ impl Tracer {
             return State::AtPoint(AtPoint::Entry);
         }
         self.note_write(tracee, &operation);
-        let Some(call) = self
-            .disk
-            .as_mut()
-            .and_then(|it| it.inspect(tracee, operation))
-        else {
+        let Some(disk) = &mut self.disk else {
+            return State::Running;
+        };
+        let Some(call) = disk.inspect(tracee, operation) else {
             return State::Running;
         };
         if let Some((kind, path)) = &call.point {
@@ -113,10 +112,8 @@ impl Tracer {
         if self.syncs.is_normal() || !call.waits_for_disk() {
             return self.enter(tracee, call);
         }
-        let sync = self
-            .disk
-            .as_mut()
-            .and_then(|it| it.begin_sync(tracee, &call));
+        let disk = self.disk.as_mut();
+        let sync = disk.and_then(|it| it.begin_sync(tracee, &call));
         self.syncs.push(tracee, sync, call.point);
         State::Held
     }
@@ -227,13 +224,12 @@ impl Tracer {
         let disk = self.disk.as_mut().filter(|_| may_cut);
         let cut = disk.and_then(|it| it.prepare_cut(&call));
         let pending = self.disk.as_mut().and_then(|it| it.enter(tracee, call));
-        Exit {
+        State::from(Exit {
             pending,
             point,
             recorded,
             cut,
-        }
-        .into()
+        })
     }
 
     fn leave(&mut self, tracee: Tracee, pending: Option<Pending>, result: i64) {
@@ -265,13 +261,10 @@ impl Tracer {
                 return Ok(write.map_or(State::Running, |it| self.enter(tracee, it)));
             }
         }
-        Ok(Exit {
-            pending: None,
+        Ok(State::from(Exit {
             point,
-            recorded: None,
-            cut: None,
-        }
-        .into())
+            ..Exit::default()
+        }))
     }
 
     fn awaited_after(&self, point: Option<&(FileCall, PathBuf)>) -> Option<(FileCall, PathBuf)> {

@@ -104,10 +104,7 @@ impl Tracer {
             self.blind_spots.refused.insert((*name).to_owned());
             return tracee.fail_call(libc::ENOSYS).map(|()| State::Running);
         }
-        let pending = self
-            .clock
-            .as_mut()
-            .and_then(|clock| clock.enter(tracee, &call));
+        let pending = self.clock.as_mut().and_then(|it| it.enter(tracee, &call));
         Ok(pending.map_or(State::Running, State::Clock))
     }
 
@@ -122,11 +119,9 @@ impl Tracer {
     fn on_interrupt(&mut self, tracee: Tracee, state: State) -> io::Result<State> {
         let thread = self.threads.entry(tracee).or_default();
         let is_of_recording = mem::take(&mut thread.is_interrupted);
-        let clock = self
-            .clock
-            .as_mut()
-            .filter(|_| !matches!(state, State::Clock(_)));
-        if let Some(pending) = clock.and_then(|it| it.on_interrupt(tracee)) {
+        if !matches!(state, State::Clock(_))
+            && let Some(pending) = self.clock.as_mut().and_then(|it| it.on_interrupt(tracee))
+        {
             return Ok(State::Clock(pending));
         }
         let wait = match state {
@@ -167,11 +162,12 @@ impl Tracer {
 
     pub(super) fn resume(&mut self, tracee: Tracee, state: State, signal: i32) -> io::Result<()> {
         let is_moving = matches!(state, State::Clock(clock::Pending::MoveTimer(_)));
-        let must_restart = matches!(state, State::Restart(_))
-            && self
-                .threads
+        let is_interrupted = || {
+            self.threads
                 .get(&tracee)
-                .is_some_and(|it| it.is_interrupted);
+                .is_some_and(|it| it.is_interrupted)
+        };
+        let must_restart = matches!(state, State::Restart(_)) && is_interrupted();
         if must_restart || !is_moving && self.must_move_timer(tracee) {
             // Any other stop ends an earlier interruption.
             sys::control(tracee.0, Control::Interrupt, 0)?;
