@@ -123,10 +123,8 @@ impl Counters {
     #[must_use]
     pub fn totals(&self) -> Self {
         let mut totals = self.clone();
-        for (from, to, link) in std::mem::take(&mut totals.ports)
-            .values()
-            .flat_map(Self::links)
-        {
+        totals.ports.clear();
+        for (from, to, link) in self.ports.values().flat_map(Self::links) {
             totals.add_link(from, to, &LinkCounters { sent: 0, ..*link });
         }
         totals

@@ -133,9 +133,8 @@ impl Disk {
         let zeros = vec![0; 1 << 20];
         loop {
             match ballast.write_all(&zeros) {
-                Ok(()) => {}
                 Err(error) if error.kind() == io::ErrorKind::StorageFull => return Ok(()),
-                Err(error) => return Err(error),
+                written => written?,
             }
         }
     }

@@ -107,19 +107,15 @@ impl NetworkState {
 
     /// The sum of `counters` over the links of `fault`, except those where a stronger impairment of its kind applies.
     pub fn counters_of(&self, fault: &NetworkFault, counters: &Counters) -> LinkCounters {
-        let links = counters
-            .on(fault.port())
-            .into_iter()
-            .flat_map(Counters::links);
+        let of_port = counters.on(fault.port());
+        let links = of_port.into_iter().flat_map(Counters::links);
         let governed = links.filter(|(from, to, _)| self.governs(fault, from, to));
         governed.fold(LinkCounters::default(), |sum, (.., link)| sum.plus(link))
     }
 
     fn governs(&self, fault: &NetworkFault, from: &NodeName, to: &NodeName) -> bool {
-        let mut rivals = self
-            .0
-            .iter()
-            .filter(|other| other.port() == fault.port() && other.affects(from, to));
+        let is_rival = |it: &&NetworkFault| it.port() == fault.port() && it.affects(from, to);
+        let mut rivals = self.0.iter().filter(is_rival);
         fault.affects(from, to) && !rivals.any(|other| other.is_stronger_than(fault))
     }
 

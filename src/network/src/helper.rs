@@ -11,7 +11,7 @@ use std::{
     sync::Arc,
 };
 
-use rustix::net::{AddressFamily, SocketFlags, SocketType, ipproto, socket_with};
+use rustix::net::{AddressFamily, Protocol, SocketFlags, SocketType, ipproto, socket_with};
 use serde::{Deserialize, Serialize};
 use socket2::SockRef;
 use trellis_domain::NodeName;
@@ -98,16 +98,8 @@ fn prepare() -> io::Result<(Netlink, u32, u32)> {
     Ok((netlink, device, wire))
 }
 
-fn raw_socket(
-    family: AddressFamily,
-    protocol: Option<rustix::net::Protocol>,
-) -> io::Result<OwnedFd> {
-    Ok(socket_with(
-        family,
-        SocketType::RAW,
-        SocketFlags::CLOEXEC,
-        protocol,
-    )?)
+fn raw_socket(family: AddressFamily, protocol: Option<Protocol>) -> rustix::io::Result<OwnedFd> {
+    socket_with(family, SocketType::RAW, SocketFlags::CLOEXEC, protocol)
 }
 
 impl Diversion {

@@ -203,13 +203,8 @@ impl Members {
         sets_up: bool,
     ) -> Result<Counters, NetworkError> {
         let mut addresses = Vec::new();
-        for Member {
-            node,
-            addresses: own,
-            ..
-        } in self.by_key.values().filter(|it| !is_entrance(&it.node))
-        {
-            addresses.extend(own.iter().map(|address| (node.clone(), *address)));
+        for member in self.by_key.values().filter(|it| !is_entrance(&it.node)) {
+            addresses.extend(member.addresses.iter().map(|it| (member.node.clone(), *it)));
         }
         let members = self.by_key.iter_mut();
         let asked = members.filter(|(key, _)| only.is_none_or(|only| only == *key));

@@ -155,8 +155,6 @@ pub(crate) fn receive<T: DeserializeOwned>(
             descriptors.extend(received);
         }
     }
-    Ok(Some((
-        serde_json::from_slice(&text[..length])?,
-        descriptors,
-    )))
+    let message = serde_json::from_slice(&text[..length])?;
+    Ok(Some((message, descriptors)))
 }

@@ -326,10 +326,8 @@ impl Host {
             for kind in [Type::STREAM, Type::DGRAM] {
                 let socket = self.socket(Domain::for_address(address), kind)?;
                 socket.bind(&address.into())?;
-                self.relay(
-                    socket,
-                    Arc::new(|domain, kind| Socket::new(domain, kind, None)),
-                )?;
+                let open = |domain, kind| Socket::new(domain, kind, None);
+                self.relay(socket, Arc::new(open))?;
             }
             io::Result::Ok(())
         };

@@ -62,10 +62,7 @@ pub(crate) fn publish(address: SocketAddr, open: &Open) {
 ///
 /// A relay accepts before it knows whether the node listens, so only this connection shows that.
 pub async fn connect_past_relay(address: SocketAddr) -> Option<io::Result<TcpStream>> {
-    let open = {
-        let published = PUBLISHED.lock();
-        published.get(&address)?.upgrade()?
-    };
+    let open = PUBLISHED.lock().get(&address)?.upgrade()?;
     Some(connect_far(open, address).await)
 }
 

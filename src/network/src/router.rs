@@ -259,7 +259,7 @@ impl Tables {
             }
             self.held_bytes -= frame.len();
             let scopes = [(scope.0, None), scope];
-            if !scopes.iter().any(|it| self.shapers[it].rule().is_cut) {
+            if !scopes.iter().any(|it| self.shapers[it].rule.is_cut) {
                 self.forward(&mut frame);
             }
         }
@@ -316,15 +316,11 @@ impl Tables {
     }
 
     fn admit(&mut self, scope: Scope, frame: &[u8], at: Instant) -> Fate {
-        let shaper = self
-            .shapers
-            .entry(scope)
-            .or_insert_with_key(|((from, to), port)| {
-                let rule = self
-                    .state
-                    .rule_on(port.as_ref(), &self.names[*from], &self.names[*to]);
-                Shaper::new(rule, at)
-            });
+        let new = |(link, port): &Scope| {
+            let [from, to] = [link.0, link.1].map(|node| &self.names[node]);
+            Shaper::new(self.state.rule_on(port.as_ref(), from, to), at)
+        };
+        let shaper = self.shapers.entry(scope).or_insert_with_key(new);
         shaper.admit(frame::packet(frame).len(), at, &mut self.random)
     }
 

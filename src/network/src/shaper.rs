@@ -34,7 +34,7 @@ impl Fate {
 /// The state of one directed link, or of one of its ports.
 #[derive(Debug)]
 pub(crate) struct Shaper {
-    rule: Rule,
+    pub(crate) rule: Rule,
     pub(crate) counters: LinkCounters,
     /// When the rate limit has sent all earlier packets.
     free_at: Instant,
@@ -50,10 +50,6 @@ impl Shaper {
             free_at: now,
             last_due: now,
         }
-    }
-
-    pub(crate) fn rule(&self) -> &Rule {
-        &self.rule
     }
 
     /// Sets the rule for later packets. Returns whether it differs; then the caller must not keep earlier packets back.
