@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use crate::{
     Expected, MaterializeError, RegistrationSnapshot, RegistrationSnapshotMaterializer,
     catalog::ServableCatalog,
-    flight::{Outcome, SingleFlight, guarded},
+    flight::{Job, Outcome, SingleFlight, guarded},
 };
 
 /// Calls a [`RegistrationSnapshotMaterializer`] once for a version of the registrations, however many requests wait.
@@ -74,7 +74,7 @@ impl CachedSnapshotMaterializer {
         &self,
         store: &Arc<RegistrationStore>,
         changes: &watch::Sender<u64>,
-    ) -> impl Fn() -> (u64, Result<Materialized, MaterializeError>) + Send + 'static {
+    ) -> impl Job<Materialized> {
         let materializer = Arc::clone(&self.materializer);
         let store = Arc::clone(store);
         let changes = changes.clone();

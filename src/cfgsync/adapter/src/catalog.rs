@@ -111,10 +111,7 @@ impl ServableCatalog {
         let shared =
             ArtifactSet::new(catalog.shared).map_err(|source| CatalogError::Shared { source })?;
         let mut nodes = HashMap::with_capacity(catalog.nodes.len());
-        let by_path: HashMap<&str, &ArtifactFile> = shared
-            .iter()
-            .map(|file| (file.path.as_str(), file))
-            .collect();
+        let by_path = shared.iter().map(|file| (&*file.path, file)).collect();
         for NodeArtifacts { identifier, files } in catalog.nodes {
             let files = own_files(&identifier, files, &by_path)?;
             let payload = Arc::new(NodeArtifactsPayload::new(files));

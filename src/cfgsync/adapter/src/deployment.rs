@@ -101,20 +101,15 @@ impl<A: DeploymentAdapter> RegistrationSnapshotMaterializer for DeploymentMateri
             .iter()
             .map(TypedRegistration::try_from)
             .collect::<Result<_, _>>()?;
-        let artifacts = |node: &TypedRegistration<A::Metadata>| {
-            Ok(NodeArtifacts {
+        let mut nodes = Vec::new();
+        for node in &all {
+            nodes.push(NodeArtifacts {
                 identifier: node.identifier.clone(),
                 files: self.0.artifacts(node, &all)?,
-            })
-        };
-        let nodes = all
-            .iter()
-            .map(artifacts)
-            .collect::<Result<_, DynCfgsyncError>>()?;
-        let shared = self.0.shared(&all)?;
-        Ok(Some(
-            NodeArtifactsCatalog::new(nodes).with_shared_files(shared),
-        ))
+            });
+        }
+        let catalog = NodeArtifactsCatalog::new(nodes);
+        Ok(Some(catalog.with_shared_files(self.0.shared(&all)?)))
     }
 
     fn expected(&self) -> Expected {

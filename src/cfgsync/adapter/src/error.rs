@@ -26,6 +26,7 @@ pub enum MaterializeError {
     #[error("the catalog of the application is not valid")]
     Contradictory {
         /// The conflict.
+        #[from]
         source: CatalogError,
     },
 }
@@ -45,11 +46,5 @@ impl MaterializeError {
             .or_else(|| payload.downcast_ref::<String>().cloned())
             .unwrap_or_else(|| "no message".to_owned());
         Self::Panicked { message }
-    }
-}
-
-impl From<CatalogError> for MaterializeError {
-    fn from(source: CatalogError) -> Self {
-        Self::Contradictory { source }
     }
 }

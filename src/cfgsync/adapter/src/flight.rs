@@ -13,6 +13,14 @@ use crate::MaterializeError;
 /// The result of a run.
 pub(crate) type Outcome<T> = Result<Arc<T>, MaterializeError>;
 
+/// Makes a `T` from the newest input, and returns the version of that input.
+pub(crate) trait Job<T>:
+    Fn() -> (u64, Result<T, MaterializeError>) + Send + 'static
+{
+}
+
+impl<T, F: Fn() -> (u64, Result<T, MaterializeError>) + Send + 'static> Job<T> for F {}
+
 /// Makes a `T` for a version of its input, on a thread that may block.
 ///
 /// A value is kept until a newer version is requested. An error only goes to the requests that waited for it.
@@ -49,16 +57,10 @@ impl<T: Send + Sync + 'static> SingleFlight<T> {
     ///
     /// # Cancel safety
     /// The run continues if a call is dropped.
-    pub(crate) async fn ask<F>(&self, version: u64, make: F) -> Outcome<T>
-    where
-        F: Fn() -> (u64, Result<T, MaterializeError>) + Send + 'static,
-    {
+    pub(crate) async fn ask(&self, version: u64, make: impl Job<T>) -> Outcome<T> {
         let (mut finished, runs_before) = match self.request(version, make) {
             Request::Finished(outcome) => return outcome,
-            Request::Running {
-                finished,
-                runs_before,
-            } => (finished, runs_before),
+            Request::Running(finished, runs_before) => (finished, runs_before),
         };
         let answers =
             |finished: &Finished<T>| finished.version >= version && finished.run > runs_before;
@@ -71,26 +73,18 @@ impl<T: Send + Sync + 'static> SingleFlight<T> {
     }
 
     /// Starts a run for `version` without waiting, unless its value is cached.
-    pub(crate) fn start<F>(&self, version: u64, make: F)
-    where
-        F: Fn() -> (u64, Result<T, MaterializeError>) + Send + 'static,
-    {
+    pub(crate) fn start(&self, version: u64, make: impl Job<T>) {
         self.request(version, make);
     }
 
     /// The cached value, if it is for `version` or a later one.
     pub(crate) fn cached(&self, version: u64) -> Option<Arc<T>> {
         let finished = self.0.finished.borrow();
-        let finished = finished
-            .as_ref()
-            .filter(|finished| finished.version >= version)?;
+        let finished = finished.as_ref().filter(|it| it.version >= version)?;
         finished.outcome.clone().ok()
     }
 
-    fn request<F>(&self, version: u64, make: F) -> Request<T>
-    where
-        F: Fn() -> (u64, Result<T, MaterializeError>) + Send + 'static,
-    {
+    fn request(&self, version: u64, make: impl Job<T>) -> Request<T> {
         let mut demand = self.0.demand.lock();
         let finished = self.0.finished.subscribe();
         let runs_before = {
@@ -108,24 +102,19 @@ impl<T: Send + Sync + 'static> SingleFlight<T> {
             let shared = Arc::clone(&self.0);
             task::spawn_blocking(move || shared.run(make));
         }
-        Request::Running {
-            finished,
-            runs_before,
-        }
+        Request::Running(finished, runs_before)
     }
 }
 
 enum Request<T> {
     Finished(Outcome<T>),
-    Running {
-        finished: watch::Receiver<Option<Finished<T>>>,
-        runs_before: u64,
-    },
+    /// With the number of the runs before it.
+    Running(watch::Receiver<Option<Finished<T>>>, u64),
 }
 
 impl<T> Shared<T> {
     /// Runs `make` until no newer version is requested.
-    fn run(&self, make: impl Fn() -> (u64, Result<T, MaterializeError>)) {
+    fn run(&self, make: impl Job<T>) {
         loop {
             let (version, made) = make();
             let mut demand = self.demand.lock();

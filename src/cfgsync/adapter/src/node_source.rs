@@ -12,7 +12,7 @@ use trellis_macros::async_trait;
 
 use crate::{
     DynCfgsyncError, MaterializeError, NodeArtifactsMaterializer, RegistrationSnapshot,
-    flight::{SingleFlight, guarded},
+    flight::{Job, SingleFlight, guarded},
 };
 
 /// Serves the artifacts that a [`NodeArtifactsMaterializer`] makes, and caches them until the registrations change.
@@ -55,10 +55,7 @@ impl MaterializingConfigSource {
         flight
     }
 
-    fn job(
-        &self,
-        identifier: &str,
-    ) -> impl Fn() -> (u64, Result<ConfigResolution, MaterializeError>) + Send + 'static {
+    fn job(&self, identifier: &str) -> impl Job<ConfigResolution> {
         let materializer = Arc::clone(&self.materializer);
         let store = Arc::clone(&self.store);
         let identifier = identifier.to_owned();

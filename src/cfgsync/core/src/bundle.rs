@@ -137,11 +137,8 @@ impl NodeArtifactsBundle {
         nodes: impl IntoIterator<Item = BundleNode>,
         shared_files: ArtifactSet,
     ) -> Result<Self, NodeArtifactsBundleError> {
-        let nodes = nodes.into_iter();
-        Self::checked(
-            nodes.map(|node| (node, BundlePlace::default())),
-            shared_files,
-        )
+        let placed = nodes.into_iter().map(|node| (node, BundlePlace::default()));
+        Self::checked(placed, shared_files)
     }
 
     /// Reads a bundle from YAML.
@@ -204,10 +201,7 @@ impl NodeArtifactsBundle {
         placed: impl Iterator<Item = (BundleNode, BundlePlace)>,
         shared_files: ArtifactSet,
     ) -> Result<Self, NodeArtifactsBundleError> {
-        let shared: HashMap<&str, _> = shared_files
-            .iter()
-            .map(|file| (&*file.path, file))
-            .collect();
+        let shared: HashMap<&str, _> = shared_files.iter().map(|it| (&*it.path, it)).collect();
         let mut nodes = Vec::new();
         let mut positions = HashMap::new();
         for (node, place) in placed {
@@ -271,10 +265,7 @@ impl Deployment for NodeArtifactsBundle {
 fn without_position(error: &serde_saphyr::Error, location: Option<Location>) -> String {
     let text = error.to_string();
     let position = location.map(|at| format!(" at line {}, column {}", at.line(), at.column()));
-    match position.and_then(|position| text.strip_suffix(&position).map(str::to_owned)) {
-        Some(text) => text,
-        None => text,
-    }
+    text.trim_suffix(&position.unwrap_or_default()).to_owned()
 }
 
 /// The file is the user's own, and may be as large as the deployment needs.

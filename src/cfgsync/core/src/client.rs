@@ -234,10 +234,8 @@ impl CfgsyncClient {
         let server = self.server()?;
         let mut headers = HeaderMap::new();
         if let Some(token) = &self.token {
-            headers.insert(
-                AUTHORIZATION,
-                token.header().map_err(|_| ClientError::Token)?,
-            );
+            let value = token.header().map_err(|_| ClientError::Token)?;
+            headers.insert(AUTHORIZATION, value);
         }
         let mut request = self
             .http()
@@ -261,16 +259,9 @@ impl CfgsyncClient {
             url: server.to_string(),
             source,
         })?;
-        if status.is_success() {
-            Ok(body)
-        } else {
-            Err(ClientError::of_response(
-                server,
-                &node.identifier,
-                status,
-                &body,
-            ))
-        }
+        let refused = || ClientError::of_response(server, &node.identifier, status, &body);
+        status.is_success().ok_or_else(refused)?;
+        Ok(body)
     }
 
     fn server(&self) -> Result<&NodeUrl, ClientError> {

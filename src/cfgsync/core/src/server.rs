@@ -11,4 +11,5 @@ mod state;
 
 pub use limits::ServerLimits;
 pub use listener::listen;
-pub use state::{CfgsyncServerState, build_cfgsync_router, serve_cfgsync};
+pub use router::build_cfgsync_router;
+pub use state::{CfgsyncServerState, serve_cfgsync};

@@ -44,14 +44,11 @@ impl NodeConfigSource for StaticConfigSource {
         &self,
         registration: NodeRegistration,
     ) -> Result<RegisterOutcome, RegisterError> {
-        if self.payloads.contains_key(&registration.identifier) {
-            self.store.register(registration)
-        } else {
-            Err(RegisterError::unknown(
-                &registration.identifier,
-                self.payloads.keys(),
-            ))
+        let identifier = &registration.identifier;
+        if !self.payloads.contains_key(identifier) {
+            return Err(RegisterError::unknown(identifier, self.payloads.keys()));
         }
+        self.store.register(registration)
     }
 
     async fn resolve(

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::SystemTime};
 
-use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+use parking_lot::RwLock;
 use serde_json::Value;
 use tokio::sync::watch;
 
@@ -76,12 +76,12 @@ impl<N: Clone> RegistrationStore<N> {
 
     /// Registers a node of this program, in place of its earlier registration. The limits do not apply.
     pub fn insert(&self, identifier: String, node: N) {
-        self.put(&mut self.write(), identifier, node, 0);
+        self.put(&mut self.state.write(), identifier, node, 0);
     }
 
     /// The nodes that have registered so far.
     pub fn nodes(&self) -> Arc<Nodes<N>> {
-        Arc::clone(&self.read().nodes)
+        Arc::clone(&self.state.read().nodes)
     }
 
     /// The files that `deployment` makes for `node`. No node can register meanwhile.
@@ -93,7 +93,7 @@ impl<N: Clone> RegistrationStore<N> {
         deployment: &D,
         node: &N,
     ) -> Result<Vec<ArtifactFile>, D::Error> {
-        deployment.files(node, &self.read().nodes)
+        deployment.files(node, &self.state.read().nodes)
     }
 
     fn put(&self, state: &mut State<N>, identifier: String, node: N, bytes: usize) {
@@ -110,15 +110,6 @@ impl<N: Clone> RegistrationStore<N> {
         // Under the lock, so that watchers see the versions in order.
         self.version.send_replace(state.version);
     }
-
-    /// No code panics between two changes of the state, so a poisoned lock is safe to use.
-    fn read(&self) -> RwLockReadGuard<'_, State<N>> {
-        self.state.read()
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, State<N>> {
-        self.state.write()
-    }
 }
 
 impl RegistrationStore {
@@ -130,7 +121,7 @@ impl RegistrationStore {
         &self,
         registration: NodeRegistration,
     ) -> Result<RegisterOutcome, RegisterError> {
-        let mut state = self.write();
+        let mut state = self.state.write();
         if state.nodes.get(&registration.identifier) == Some(&registration) {
             return Ok(RegisterOutcome::Unchanged);
         }
@@ -152,23 +143,19 @@ impl RegistrationStore {
             None => RegisterOutcome::New,
             Some(_) => RegisterOutcome::Changed,
         };
-        self.put(
-            &mut state,
-            registration.identifier.clone(),
-            registration,
-            bytes,
-        );
+        let identifier = registration.identifier.clone();
+        self.put(&mut state, identifier, registration, bytes);
         Ok(outcome)
     }
 
     /// Whether this node has registered.
     pub fn contains(&self, identifier: &str) -> bool {
-        self.read().nodes.contains_key(identifier)
+        self.state.read().nodes.contains_key(identifier)
     }
 
     /// How many nodes have registered.
     pub fn len(&self) -> usize {
-        self.read().nodes.len()
+        self.state.read().nodes.len()
     }
 
     /// Whether no node has registered.
@@ -178,7 +165,7 @@ impl RegistrationStore {
 
     /// The current version.
     pub fn version(&self) -> u64 {
-        self.read().version
+        self.state.read().version
     }
 
     /// Watches the version.
@@ -188,7 +175,7 @@ impl RegistrationStore {
 
     /// All registrations, with their version.
     pub fn snapshot(&self) -> RegistrationSnapshot {
-        let state = self.read();
+        let state = self.state.read();
         RegistrationSnapshot {
             version: state.version,
             registrations: Arc::clone(&state.nodes),
@@ -197,7 +184,7 @@ impl RegistrationStore {
 
     /// The nodes of `expected` that have not registered, in the given order.
     pub fn missing<'a>(&self, expected: impl IntoIterator<Item = &'a str>) -> Vec<String> {
-        let state = self.read();
+        let state = self.state.read();
         let absent = |name: &&str| !state.nodes.contains_key(*name);
         let missing = expected.into_iter().filter(absent);
         missing.map(str::to_owned).collect()
@@ -210,7 +197,7 @@ impl RegistrationStore {
         expected: Option<usize>,
         missing: Vec<String>,
     ) -> RegistrationOverview {
-        let state = self.read();
+        let state = self.state.read();
         let nodes = &state.nodes;
         let waits = !missing.is_empty() || expected.is_some_and(|count| nodes.len() < count);
         let record = |(identifier, entry): (&String, &Entry)| RegistrationRecord {

@@ -71,7 +71,7 @@ pub enum ServerConfigError {
         source: io::Error,
     },
     /// The text is not a configuration, or has a newer version.
-    #[error("{}{}: {problem}", path.display(), Position(*position))]
+    #[error("{}{}: {problem}", path.display(), suffix(*position))]
     Malformed {
         /// The file.
         path: PathBuf,
@@ -89,17 +89,6 @@ pub enum ServerConfigError {
         /// The file.
         path: PathBuf,
     },
-}
-
-struct Position(Option<(u64, u64)>);
-
-impl std::fmt::Display for Position {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self.0 {
-            Some((line, column)) => write!(f, ":{line}:{column}"),
-            None => Ok(()),
-        }
-    }
 }
 
 #[derive(Deserialize)]
@@ -142,13 +131,11 @@ impl CfgsyncServerConfig {
             position,
             problem,
         };
-        let config: ReadConfig =
-            from_yaml(&text, || serde_saphyr::options! { with_snippet: false }).map_err(
-                |error| {
-                    let place = error.location().map(|place| (place.line(), place.column()));
-                    malformed(place, error.to_string())
-                },
-            )?;
+        let options = || serde_saphyr::options! { with_snippet: false };
+        let config: ReadConfig = from_yaml(&text, options).map_err(|error| {
+            let place = error.location().map(|place| (place.line(), place.column()));
+            malformed(place, error.to_string())
+        })?;
         let folder = path.parent().unwrap_or(Path::new(""));
         let source = mode(config.source, folder).map_err(|problem| malformed(None, problem))?;
         Ok(Self {
@@ -200,6 +187,11 @@ impl CfgsyncServerConfig {
             }
         }
     }
+}
+
+/// What follows the path of a file in a message.
+fn suffix(position: Option<(u64, u64)>) -> String {
+    position.map_or_default(|(line, column)| format!(":{line}:{column}"))
 }
 
 fn read(path: &Path) -> Result<String, ServerConfigError> {

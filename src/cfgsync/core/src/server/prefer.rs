@@ -18,14 +18,9 @@ pub(super) fn wait(headers: &HeaderMap) -> Option<Duration> {
 fn seconds(preference: &str) -> Option<&str> {
     let (preference, _) = preference.split_once(';').unwrap_or((preference, ""));
     let (name, value) = preference.split_once('=')?;
-    let value = name
-        .trim()
-        .eq_ignore_ascii_case("wait")
-        .then(|| value.trim())?;
-    let unquoted = value
-        .strip_prefix('"')
-        .and_then(|value| value.strip_suffix('"'));
-    Some(unquoted.unwrap_or(value))
+    let is_wait = name.trim().eq_ignore_ascii_case("wait");
+    let value = is_wait.then(|| value.trim())?;
+    Some(value.strip_circumfix('"', '"').unwrap_or(value))
 }
 
 #[cfg(test)]

@@ -25,7 +25,8 @@ use super::{
 };
 use crate::{NodeArtifactsPayload, NodeRegistration, NotReady};
 
-pub(super) fn router(state: CfgsyncServerState) -> Router {
+/// The routes of cfgsync, for a server of your own. That server has to limit connections itself.
+pub fn build_cfgsync_router(state: CfgsyncServerState) -> Router {
     Router::new()
         .route("/register", post(register))
         .route("/node", post(node))
@@ -90,11 +91,8 @@ fn payload(payload: Arc<NodeArtifactsPayload>) -> Response {
 
 fn unknown_method(method: &Method, uri: &Uri) -> Refusal {
     let message = format!("{} does not accept {method}", uri.path());
-    Refusal(
-        StatusCode::METHOD_NOT_ALLOWED,
-        "method_not_allowed",
-        message,
-    )
+    let status = StatusCode::METHOD_NOT_ALLOWED;
+    Refusal(status, "method_not_allowed", message)
 }
 
 fn unknown_path(uri: &Uri) -> Refusal {

@@ -9,11 +9,10 @@ use std::{
     },
 };
 
-use axum::Router;
 use tokio::{net::TcpListener, sync::watch, time::timeout};
 use tracing::{info, warn};
 
-use super::{limits::ServerLimits, listener::LimitedListener, router::router};
+use super::{limits::ServerLimits, listener::LimitedListener, router::build_cfgsync_router};
 use crate::{
     BearerToken, Deployment, DeploymentSource, DynCfgsyncError, NodeConfigSource, NodeRegistration,
     RegistrationStore,
@@ -105,11 +104,6 @@ impl fmt::Debug for CfgsyncServerState {
     }
 }
 
-/// The routes of cfgsync, for a server of your own. That server has to limit connections itself.
-pub fn build_cfgsync_router(state: CfgsyncServerState) -> Router {
-    router(state)
-}
-
 /// Serves until `shutdown` completes.
 ///
 /// Then waiting requests get status 425 at once, and other requests have [`ServerLimits::drain_within`] to finish.
@@ -126,18 +120,12 @@ pub async fn serve_cfgsync(
 ) -> io::Result<()> {
     state.token.as_ref().map(BearerToken::header).transpose()?;
     let address = listener.local_addr()?;
-    let ServerLimits {
-        connections_max,
-        drain_within,
-        ..
-    } = state.limits;
+    let listener = LimitedListener::new(listener, state.limits.connections_max);
+    let drain_within = state.limits.drain_within;
     let (sender, mut running) = watch::channel(());
     state.running = Some(running.clone());
-    let server = axum::serve(
-        LimitedListener::new(listener, connections_max),
-        router(state),
-    )
-    .with_graceful_shutdown(async move { drop(running.changed().await) });
+    let server = axum::serve(listener, build_cfgsync_router(state))
+        .with_graceful_shutdown(async move { drop(running.changed().await) });
     let mut server = pin!(server.into_future());
     info!("cfgsync listens on {address}");
     tokio::select! {
