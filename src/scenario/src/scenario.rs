@@ -33,7 +33,6 @@ const FUNDS: u64 = 1_000_000;
 #[derive(Clone)]
 pub struct Scenario {
     pub(crate) name: String,
-    /// The file and line that describe it.
     /// The file and line for reports: a scenario file, or the caller of [`Scenario::builder`].
     pub(crate) location: (String, u32),
     pub(crate) app: ScenarioApp,
