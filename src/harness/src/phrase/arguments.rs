@@ -1,14 +1,8 @@
 //! The arguments in the text of a step.
 
-use std::{iter, sync::LazyLock};
+use std::iter;
 
-use regex::Regex;
-
-/// Parameters of expressions, and their values in steps: quoted texts, numbers, durations and names.
-static PARAMETER: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(r#"\{[a-z]+\}|"[^"]*"|\d+(?: (?:seconds?|minutes?|ms))?|\b[A-Z][A-Z0-9_]+\b"#)
-        .expect("the expression is valid")
-});
+use regex::{Regex, regex};
 
 /// The name and the text of each group of `regex`. In a `{string}`, a backslash before the enclosing quote means that quote.
 pub(crate) fn groups(regex: &Regex, text: &str) -> Vec<(Option<String>, String)> {
@@ -70,5 +64,8 @@ pub(crate) fn as_expression(text: &str) -> String {
         }
         .to_owned()
     };
-    PARAMETER.replace_all(text, parameter).into_owned()
+    // Parameters of expressions, and their values in steps: quoted texts, numbers, durations and names.
+    let pattern =
+        regex!(r#"\{[a-z]+\}|"[^"]*"|\d+(?: (?:seconds?|minutes?|ms))?|\b[A-Z][A-Z0-9_]+\b"#);
+    pattern.replace_all(text, parameter).into_owned()
 }

@@ -4,7 +4,7 @@
 
 use std::{collections::HashMap, sync::LazyLock};
 
-use regex::Regex;
+use regex::{Regex, regex};
 
 const PAGES: [&str; 7] = [
     include_str!("../../../../docs/src/reference/steps-cluster.md"),
@@ -47,15 +47,13 @@ impl PhraseDoc {
     }
 
     fn parse(section: &'static str) -> Option<(&'static str, Self)> {
-        static LINK: LazyLock<Regex> = LazyLock::new(|| {
-            Regex::new(r"\[([^\]]+)\]\([^)]+\)").expect("the expression is valid")
-        });
+        let link = regex!(r"\[([^\]]+)\]\([^)]+\)");
         let (expression, text) = section.strip_prefix("# `")?.split_once("`\n")?;
         let (summary, rest) = text.split_once("```gherkin\n").unwrap_or((text, ""));
         let (example, details) = rest.split_once("\n```").unwrap_or_default();
         let lines = summary.lines().chain(details.lines());
         let sentences: Vec<&str> = lines.filter(|line| !line.is_empty()).collect();
-        let meaning = LINK.replace_all(&sentences.join("\n"), "$1").into_owned();
+        let meaning = link.replace_all(&sentences.join("\n"), "$1").into_owned();
         Some((expression, Self { meaning, example }))
     }
 }

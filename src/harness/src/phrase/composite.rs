@@ -26,7 +26,7 @@ impl Composite {
 
     /// Its expression as the attribute has it: `{node}` for `{from:node}`.
     pub(crate) fn plain_expression(&self) -> String {
-        let name = regex::Regex::new(r"\{\w+:(\w+\})").expect("the expression is valid");
+        let name = regex::regex!(r"\{\w+:(\w+\})");
         name.replace_all(self.expression, "{$1").into_owned()
     }
 }

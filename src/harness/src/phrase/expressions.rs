@@ -1,12 +1,12 @@
 //! Converts between step expressions and regular expressions, and finds the words that an expression requires.
 
-use std::{collections::HashMap, sync::LazyLock};
+use std::collections::HashMap;
 
 use cucumber::{
     Parameter,
     codegen::{Expression, ParametersProvider, Spanned, inventory, str_eq},
 };
-use regex::Regex;
+use regex::{Regex, regex};
 
 use super::parameters::ParameterType;
 
@@ -100,17 +100,15 @@ impl Decompiler {
     }
 
     pub(crate) fn expression(&self, regex: &str) -> String {
-        static OPTIONAL: LazyLock<Regex> =
-            LazyLock::new(|| Regex::new(r"\(\?:([a-z]+)\)\?").expect("the expression is valid"));
-        static CHOICE: LazyLock<Regex> =
-            LazyLock::new(|| Regex::new(r"\(\?:([a-z|]+)\)").expect("the expression is valid"));
+        let optional = regex!(r"\(\?:([a-z]+)\)\?");
+        let choice = regex!(r"\(\?:([a-z|]+)\)");
         let mut text = without_group_numbers(regex);
         for (part, expression) in &self.0 {
             text = text.replace(part, expression);
         }
-        let text = OPTIONAL.replace_all(&text, "($1)");
-        let text = CHOICE.replace_all(&text, |choice: &regex::Captures<'_>| {
-            choice[1].replace('|', "/")
+        let text = optional.replace_all(&text, "($1)");
+        let text = choice.replace_all(&text, |found: &regex::Captures<'_>| {
+            found[1].replace('|', "/")
         });
         text.trim_start_matches('^')
             .trim_end_matches('$')
@@ -120,9 +118,8 @@ impl Decompiler {
 
 /// Group names contain the position of their parameter, which must not affect comparisons.
 fn without_group_numbers(regex: &str) -> String {
-    static NUMBER: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r"__\d+_").expect("the expression is valid"));
-    NUMBER.replace_all(regex, "__").into_owned()
+    let group_number = regex!(r"__\d+_");
+    group_number.replace_all(regex, "__").into_owned()
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::{
     sync::LazyLock,
 };
 
-use regex::Regex;
+use regex::{Regex, regex};
 
 use self::synonyms::{SYNONYMS, TERMS};
 use super::{PhraseDoc, as_expression};
@@ -303,10 +303,9 @@ fn with_terms(text: &str) -> String {
 
 /// The stems of the words of `text`. A parameter is one word, and so are those of a kind.
 fn words(text: &str) -> Vec<String> {
-    static WORD: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r"\{\w*\}|\p{L}+|%").expect("the expression is valid"));
+    let word = regex!(r"\{\w*\}|\p{L}+|%");
     let text = text.to_lowercase().replace("(s)", "");
-    let words = WORD.find_iter(&text).map(|it| it.as_str());
+    let words = word.find_iter(&text).map(|it| it.as_str());
     let telling = words.filter(|word| !FILLERS.split(' ').any(|it| it == *word));
     let stems = telling.map(|word| match word {
         "{count}" | "{amount}" | "{float}" | "{status_code}" => "{int}",

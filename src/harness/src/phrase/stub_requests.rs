@@ -1,9 +1,9 @@
 //! The parameter type for the requests that a rule of a stub is for.
 
-use std::{str::FromStr, sync::LazyLock};
+use std::str::FromStr;
 
 use cucumber::Parameter;
-use regex::Regex;
+use regex::regex;
 use trellis_requests::StubRequest;
 
 use super::{Argument, ConditionText, Meaning, RequestText, parsed, require};
@@ -36,11 +36,10 @@ impl FromStr for StubRequests {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        static PARTS: LazyLock<Regex> = LazyLock::new(|| {
-            Regex::new(r"^(?<next>the next (?:(?<times>\d+) )?)?(?<pattern>.+?)(?: having (?<condition>.+))?$")
-                .expect("the expression is valid")
-        });
-        let parts = PARTS.captures(text).ok_or("expected a method and a path")?;
+        let shape = regex!(
+            r"^(?<next>the next (?:(?<times>\d+) )?)?(?<pattern>.+?)(?: having (?<condition>.+))?$"
+        );
+        let parts = shape.captures(text).ok_or("expected a method and a path")?;
         let part = |name| parts.name(name).map(|it| it.as_str());
         let times = part("times").or(part("next").and(Some("1")));
         Ok(Self {

@@ -19,7 +19,7 @@ use readable::{
     markdown::{block, code},
     masked_own, quoted,
 };
-use regex::Regex;
+use regex::{Regex, regex};
 use trellis_report::{Fact, FailureReport};
 use trellis_sessions::{TRIAL_COPY, TRIAL_FILE, Trial};
 use trellis_settings::Dialect;
@@ -301,9 +301,7 @@ impl Bundle {
     /// Such as `etcd: a lost write, following the kill of NODE_1`.
     fn title(&self, report: &FailureReport, paths: &LocalPaths) -> String {
         const FAILURE_BYTES_MAX: usize = 100;
-        static INSTANCE_AND_TIME: LazyLock<Regex> = LazyLock::new(|| {
-            Regex::new(r"( \([^)]*\))? ended by itself at \S+:").expect("the pattern is valid")
-        });
+        let instance_and_time = regex!(r"( \([^)]*\))? ended by itself at \S+:");
         let Circumstances {
             anomaly,
             own_words,
@@ -312,7 +310,7 @@ impl Bundle {
             ..
         } = &self.circumstances;
         let headline = masked_own(report.error.lines().next().unwrap_or_default());
-        let headline = INSTANCE_AND_TIME.replace(&headline, " ended by itself:");
+        let headline = instance_and_time.replace(&headline, " ended by itself:");
         let failure = anomaly.as_deref().unwrap_or(&headline);
         if fault.is_none() && own_words.is_none() {
             return format!("{}: {failure}", self.name);

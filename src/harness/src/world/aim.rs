@@ -2,18 +2,14 @@
 //!
 //! The check and the run both decide it here, so a phrase needs no code for dependencies.
 
-use std::{borrow::Cow, sync::LazyLock};
+use std::borrow::Cow;
 
 use cucumber::gherkin::Step;
-use regex::Regex;
+use regex::regex;
 use trellis_domain::NodeName;
 
 use super::{Definition, Definitions, Found, dispatch::targets_of};
 use crate::phrase::{Effect, Meaning, NodeRef, NodesRef, Reach, SnapshotEffect};
-
-static PREFIX: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(r#"^in (?:"([^"]+)"|([A-Za-z][A-Za-z0-9_-]*)), "#).expect("the expression is valid")
-});
 
 /// A cluster of a scenario: the name of a dependency, or `None` for its own.
 pub(crate) type ClusterKey = Option<NodeName>;
@@ -21,7 +17,7 @@ pub(crate) type ClusterKey = Option<NodeName>;
 /// The cluster that `text` begins with, as in `in DB, I kill the leader`, and the rest. A phrase that matches all of it comes first.
 pub(crate) fn split_text(text: &str) -> (ClusterKey, &str) {
     let split = || {
-        let found = PREFIX.captures(text)?;
+        let found = regex!(r#"^in (?:"([^"]+)"|([A-Za-z][A-Za-z0-9_-]*)), "#).captures(text)?;
         let name = found.get(1).or(found.get(2))?.as_str().parse().ok()?;
         let is_phrase = !matches!(Definitions::get().find(text), Found::Undefined(_));
         (!is_phrase).then(|| (Some(name), &text[found[0].len()..]))

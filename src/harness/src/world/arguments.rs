@@ -1,8 +1,8 @@
 //! The arguments of an own phrase as variables of its steps.
 
-use std::{collections::BTreeMap, sync::LazyLock};
+use std::collections::BTreeMap;
 
-use regex::Regex;
+use regex::regex;
 use trellis_requests::{Filled, Tag, Text, json::Value, untyped};
 use trellis_sessions::{StepError, StepResult};
 
@@ -45,12 +45,8 @@ pub(crate) struct Operand {
 
 /// The text before an `env(` that begins a word, and the rest. Within a tag, `env` is the function of templates.
 pub fn split_at_env(cell: &str) -> Option<(&str, &str)> {
-    static ENV: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r"\benv\(").expect("the expression is valid"));
-    let start = cell
-        .contains("env(")
-        .then(|| ENV.find_iter(cell).last())??
-        .start();
+    let last = || regex!(r"\benv\(").find_iter(cell).last();
+    let start = cell.contains("env(").then(last)??.start();
     Some(cell.split_at(start)).filter(|(_, rest)| !rest.contains("}}"))
 }
 

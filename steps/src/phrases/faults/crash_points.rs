@@ -1,10 +1,10 @@
 //! Crash points: These steps [crash a node at a chosen moment](../how-to/crash-points.md): at a file operation, at a line of its log, or when it becomes the leader.
 //! After a crash the node is stopped, as after `I kill`.
 
-use std::{str::FromStr, sync::LazyLock, time::Duration};
+use std::{str::FromStr, time::Duration};
 
 use cucumber::Parameter;
-use regex::Regex;
+use regex::regex;
 use trellis_bootstrap::{CrashPoint, FileCall, FilePattern};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, Operation, VerdictKind};
@@ -402,11 +402,10 @@ impl FromStr for Point {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        static PARTS: LazyLock<Regex> = LazyLock::new(|| {
-            let parts = r#"^(\w+) it (next )?(\w+) ["'](.*)["'](?: for the (\d+)\w\w time)?(?: within (.+))?$"#;
-            Regex::new(parts).expect("the expression is valid")
-        });
-        let parts = PARTS.captures(text).ok_or("expected a file call")?;
+        let pattern = regex!(
+            r#"^(\w+) it (next )?(\w+) ["'](.*)["'](?: for the (\d+)\w\w time)?(?: within (.+))?$"#
+        );
+        let parts = pattern.captures(text).ok_or("expected a file call")?;
         // The data folder itself, and the node's folder around it.
         if !matches!(&parts[4], "." | "../") {
             parts[4].trim_prefix("../").parse::<FilePattern>()?;

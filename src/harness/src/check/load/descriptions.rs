@@ -1,8 +1,6 @@
 //! Finds steps that Gherkin reads as description, and that would never run.
 
-use std::sync::LazyLock;
-
-use regex::Regex;
+use regex::regex;
 use trellis_gherkin::{Feature, Location, Pickle, Scenario};
 
 use crate::check::problem::{FeatureText, Problem, Problems};
@@ -75,8 +73,8 @@ fn is_step(is_known: &dyn Fn(&str) -> bool, line: &str, keyword_words: usize) ->
 
 /// `line` without colour codes and invisible characters, and with plain spaces and quotes.
 fn plain(line: &str) -> String {
-    static INVISIBLE: LazyLock<Regex> = LazyLock::new(|| regex(r"\x1b\[[0-9;]*m|\p{Cf}"));
-    let visible = INVISIBLE.replace_all(line, "").replace(['“', '”'], "\"");
+    let invisible = regex!(r"\x1b\[[0-9;]*m|\p{Cf}");
+    let visible = invisible.replace_all(line, "").replace(['“', '”'], "\"");
     visible.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -84,22 +82,16 @@ fn plain(line: &str) -> String {
 ///
 /// A full stop is kept, so a sentence is not mistaken for a step.
 fn undecorated(line: &str) -> impl Iterator<Item = &str> {
-    const KEYWORD: &str = "Given|When|Then|And|But";
-    static PREFIX: LazyLock<Regex> =
-        LazyLock::new(|| regex(&format!(r"(?:^\P{{L}}*(?i:{KEYWORD})|{KEYWORD})[*_:]* ?")));
-    static SUFFIX: LazyLock<Regex> = LazyLock::new(|| regex(r#"(?: #.*|</\w+>|[*_`]+|["'])$"#));
-    let phrase = PREFIX.find(line).map(|prefix| &line[prefix.end()..]);
-    let phrases = std::iter::successors(phrase, |it| Some(&it[..SUFFIX.find(it)?.start()]));
+    let prefix = regex!(r"(?:^\P{L}*(?i:Given|When|Then|And|But)|Given|When|Then|And|But)[*_:]* ?");
+    let suffix = regex!(r#"(?: #.*|</\w+>|[*_`]+|["'])$"#);
+    let phrase = prefix.find(line).map(|found| &line[found.end()..]);
+    let phrases = std::iter::successors(phrase, |it| Some(&it[..suffix.find(it)?.start()]));
     phrases.take(SUFFIXES_MAX + 1)
-}
-
-fn regex(expression: &str) -> Regex {
-    Regex::new(expression).expect("the expression is valid")
 }
 
 /// `line` with the first example of `scenario` for its placeholders. Those without a column become a number, which fits most parameters.
 fn sampled(line: &str, scenario: Option<&Scenario>) -> String {
-    static PLACEHOLDER: LazyLock<Regex> = LazyLock::new(|| regex(r"<([^<>\s][^<>]*)>"));
+    let placeholder = regex!(r"<([^<>\s][^<>]*)>");
     let value = |name: &str| {
         let examples = scenario?.examples.first()?;
         let mut cells = examples.header.as_ref()?.cells.iter();
@@ -107,5 +99,5 @@ fn sampled(line: &str, scenario: Option<&Scenario>) -> String {
         Some(examples.rows.first()?.cells.get(column)?.value.as_str())
     };
     let fill = |found: &regex::Captures<'_>| value(&found[1]).unwrap_or("1").to_owned();
-    PLACEHOLDER.replace_all(line, fill).into_owned()
+    placeholder.replace_all(line, fill).into_owned()
 }

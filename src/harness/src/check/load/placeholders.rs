@@ -1,8 +1,8 @@
 //! Finds placeholders of outlines that no column replaces. They would be compared or sent as text.
 
-use std::{collections::BTreeSet, sync::LazyLock};
+use std::collections::BTreeSet;
 
-use regex::Regex;
+use regex::regex;
 use trellis_gherkin::{Pickle, Step};
 
 use crate::check::problem::{FeatureText, Problem, Problems};
@@ -73,11 +73,8 @@ fn texts(step: &Step) -> impl Iterator<Item = (usize, &str)> {
 
 /// The names in angle brackets. Comparisons, addresses, and tags with values have other characters.
 fn placeholders(step: &Step) -> impl Iterator<Item = (usize, &str)> {
-    static NAME: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r"<[\w&&\D][\w.-]*(?: [\w.-]+)*>").expect("the expression is valid")
-    });
     texts(step).flat_map(|(line, text)| {
-        let names = NAME.find_iter(text);
+        let names = regex!(r"<[\w&&\D][\w.-]*(?: [\w.-]+)*>").find_iter(text);
         names.map(move |name| (line, name.as_str().trim_matches(['<', '>'])))
     })
 }

@@ -5,11 +5,10 @@ use std::{
     env, fs, io,
     os::unix::fs::MetadataExt as _,
     path::{Component, Path, PathBuf},
-    sync::LazyLock,
 };
 
 use readable::masked_source;
-use regex::Regex;
+use regex::regex;
 use trellis_sessions::{TRIAL_COPY, TRIAL_FILE};
 
 const BYTES_MAX: u64 = 16 << 20;
@@ -99,9 +98,9 @@ fn read(
     usual_mode: Option<u32>,
     lacks_secret: bool,
 ) -> io::Result<Vec<u8>> {
-    static SECRET: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r"(?i)^\.|secret|passw|token|credential|keystore|mnemonic|(?:key|\.env|\.p12|\.pfx|\.jks)$").expect("the pattern is valid")
-    });
+    let secret_name = regex!(
+        r"(?i)^\.|secret|passw|token|credential|keystore|mnemonic|(?:key|\.env|\.p12|\.pfx|\.jks)$"
+    );
     let metadata = path.metadata()?;
     if !metadata.is_file() || metadata.len() > room {
         return Err(io::Error::other("too large"));
@@ -119,7 +118,7 @@ fn read(
         shows_one
             || !is_program
                 && (usual_mode & !metadata.mode() & 0o044 != 0
-                    || SECRET.is_match(&name)
+                    || secret_name.is_match(&name)
                     || lacks_secret && !name.ends_with(".toml"))
     };
     if usual_mode.is_some_and(is_secret) {
