@@ -94,6 +94,14 @@ pub struct SuiteCheck {
     pub steps: usize,
 }
 
+impl SuiteFacts {
+    /// Whether `app` is the application of clusters that a file describes.
+    fn needs_file(&self, app: &AppFacts) -> bool {
+        let files = self.cluster_files.as_ref();
+        files.is_some_and(|files| *files.application().name() == app.name)
+    }
+}
+
 impl SuiteCheck {
     /// Keeps only the scenarios for which `keep` is true.
     pub fn retain(&mut self, keep: impl Fn(&ScenarioKey) -> bool) {
@@ -133,15 +141,11 @@ pub fn check(
             .and_then(|it| it.inner.file.as_ref());
         let (phrases, mistakes) = file.map_or_default(|it| OwnPhrases::of(it.file()));
         lookup.own.insert(app.name.clone(), Arc::new(phrases));
-        for problem in mistakes {
-            problems.add(problem);
-        }
+        problems.extend(mistakes);
     }
     let mut result = SuiteCheck::default();
     let (files, unreadable) = selection.files(root)?;
-    for problem in unreadable {
-        problems.add(problem);
-    }
+    problems.extend(unreadable);
     for file in files {
         let is_step = |text: &str| lookup.is_step(text);
         let Some(loaded) = load(&file, selection, &is_step, &mut problems, &mut result) else {

@@ -107,6 +107,11 @@ impl OwnPhrases {
         self.all.iter()
     }
 
+    /// Whether a phrase matches `text`, even if another one does too.
+    pub(crate) fn has(&self, text: &str) -> bool {
+        !matches!(self.find(text), Ok(None))
+    }
+
     /// The phrase of the step `text`, if it has one of these. It comes before a shipped phrase, so that a new phrase of a release breaks no suite.
     ///
     /// # Errors
@@ -115,11 +120,8 @@ impl OwnPhrases {
         if self.all.is_empty() {
             return Ok(None);
         }
-        let candidates = self
-            .trie
-            .candidates(text)
-            .into_iter()
-            .map(|it| &self.all[it]);
+        let candidates = self.trie.candidates(text).into_iter();
+        let candidates = candidates.map(|it| &self.all[it]);
         let mut matching = candidates.filter(|it| it.regex.is_match(text));
         let Some(found) = matching.next() else {
             return Ok(None);
@@ -234,25 +236,19 @@ impl OwnPhrases {
                 inline
             };
             let call = calls.last().expect("the step is one of a phrase");
-            let lent = self.lent_to(
-                &filled.step,
-                call,
-                steps.get(call.begin..).unwrap_or_default(),
-            );
+            let earlier = steps.get(call.begin..).unwrap_or_default();
+            let lent = self.lent_to(&filled.step, call, earlier);
             let Filled { step, variables } = filled.settled(&lent);
             let definition = self.definition_of(&step.value)?;
-            let step = placed(step);
-            steps.push((
-                definition,
-                InnerStep {
-                    step,
-                    arguments: variables,
-                    lent,
-                    shown,
-                    row: calls.iter().find_map(|it| it.row),
-                    is_outer: false,
-                },
-            ));
+            let inner = InnerStep {
+                step: placed(step),
+                arguments: variables,
+                lent,
+                shown,
+                row: calls.iter().find_map(|it| it.row),
+                is_outer: false,
+            };
+            steps.push((definition, inner));
         }
         Ok(steps)
     }
@@ -283,12 +279,9 @@ impl OwnPhrases {
     }
 
     fn inner_phrase(&self, text: &str) -> Result<Option<&OwnPhrase>, String> {
-        match self
-            .find(text)
-            .map_err(|it| format!("is ambiguous: {it}"))?
-        {
-            None => composite_phrase(text).map_err(|it| format!("cannot run: {it}")),
-            found => Ok(found),
+        match self.find(text) {
+            Ok(None) => composite_phrase(text).map_err(|it| format!("cannot run: {it}")),
+            found => found.map_err(|it| format!("is ambiguous: {it}")),
         }
     }
 
@@ -301,14 +294,9 @@ impl OwnPhrases {
                 let listed = Definitions::get().all().filter(|it| it.is_listed());
                 let own = self.all().map(|it| &*it.expression);
                 let index = Index::of(listed.map(|it| &*it.expression).chain(own));
-                let advice = index
-                    .suggest(text)
-                    .first()
-                    .map(|it| format!("; did you mean: {it}"));
-                Err(format!(
-                    "has the undefined step {text:?}{}",
-                    advice.unwrap_or_default()
-                ))
+                let nearest = index.suggest(text).into_iter().next();
+                let advice = nearest.map_or_default(|it| format!("; did you mean: {it}"));
+                Err(format!("has the undefined step {text:?}{advice}"))
             }
         }
     }
@@ -320,16 +308,12 @@ impl OwnPhrases {
         };
         self.find(&value)
             .map_err(|it| format!("clashes with another: {it}"))?;
-        let (table, docstring) = (None, None);
+        let first = phrase.steps.first().unwrap_or_else(|| &phrase.each_row[0]);
         let step = Step {
             value,
-            table,
-            docstring,
-            ..phrase
-                .steps
-                .first()
-                .unwrap_or_else(|| &phrase.each_row[0])
-                .clone()
+            table: None,
+            docstring: None,
+            ..first.clone()
         };
         self.steps_of(phrase, &step, Some(tried)).map(drop)
     }
@@ -346,17 +330,14 @@ impl OwnPhrase {
         let regex = regex.or_else(|| compile(&expression)).ok_or(
             "is not a valid expression; its parameters must be those of the step reference, such as {count}, {node} or {string}, and `(`, `{` and `/` need a backslash",
         )?;
+        let columns = written.columns.iter().map(|it| Column::read(it));
         let mut phrase = Self {
             written: written.clone(),
             expression,
             parameters,
             regex,
             steps: parsed(&written.steps)?,
-            columns: written
-                .columns
-                .iter()
-                .map(|it| Column::read(it))
-                .collect::<Result<_, _>>()?,
+            columns: columns.collect::<Result<_, _>>()?,
             each_row: parsed(&written.each_row)?,
             function,
         };
@@ -391,11 +372,8 @@ impl OwnPhrase {
             ));
         }
         // A cell has the `|` of a filter only once its escape is removed.
-        let tables = self
-            .steps
-            .iter()
-            .chain(&self.each_row)
-            .flat_map(|it| &it.table);
+        let steps = self.steps.iter().chain(&self.each_row);
+        let tables = steps.flat_map(|it| &it.table);
         let cells = tables.flat_map(|it| it.rows.iter().flatten());
         let parts: Vec<String> = texts.iter().chain(cells).cloned().collect();
         let words = texts.iter().flat_map(|it| it.split_whitespace());
@@ -428,21 +406,22 @@ impl OwnPhrase {
 
     /// What it does, for lists and editors.
     pub(crate) fn meaning(&self) -> String {
+        let WrittenPhrase {
+            columns,
+            steps,
+            each_row,
+            ..
+        } = &self.written;
         let parts = [
-            (
-                "Takes a table with the columns",
-                &self.written.columns,
-                ", ",
-            ),
-            ("Stands for", &self.written.steps, "; "),
-            ("For each row", &self.written.each_row, "; "),
+            ("Takes a table with the columns", columns.join(", ")),
+            ("Stands for", steps.join("; ")),
+            ("For each row", each_row.join("; ")),
         ];
-        let lines: Vec<String> = parts
-            .into_iter()
-            .filter(|(_, items, _)| !items.is_empty())
-            .map(|(title, items, separator)| format!("{title}: {}", items.join(separator)))
-            .collect();
-        lines.join("\n")
+        let parts = parts.iter().filter(|(_, items)| !items.is_empty());
+        joined(
+            parts.map(|(title, items)| format!("{title}: {items}")),
+            "\n",
+        )
     }
 
     /// A step of this phrase; `None` for a parameter type of another crate.

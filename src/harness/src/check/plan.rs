@@ -24,7 +24,7 @@ mod subjects;
 
 use std::{borrow::Cow, rc::Rc};
 
-use cucumber::gherkin::Step;
+use cucumber::{gherkin::Step, step::Location};
 use trellis_domain::{AppName, ManagedNode, NodeName, Operation, start_waves};
 use trellis_sessions::Program;
 
@@ -134,10 +134,7 @@ pub(crate) fn plan(
         }
         match planner.step(step, lookup) {
             Some(found) => defined.push((found, Cow::Borrowed(step))),
-            None => planner
-                .cluster
-                .snapshots
-                .follow(SnapshotEffect::Unknown, step),
+            None => planner.follow_snapshot(SnapshotEffect::Unknown, step),
         }
     }
     let defined: Vec<_> = defined.iter().map(|(it, step)| (it, &**step)).collect();
@@ -161,9 +158,8 @@ impl Planner<'_> {
         self.clusters.needed = self.needed_clusters(lookup);
         let (named, step) = split_step(step);
         let step = &*step;
-        if named
-            .as_ref()
-            .is_some_and(|it| !self.check_cluster(it, step))
+        if let Some(name) = &named
+            && !self.check_cluster(name, step)
         {
             return None;
         }
@@ -184,11 +180,12 @@ impl Planner<'_> {
             values: &values,
         };
         let meaning = definition.meaning(&arguments);
+        let malformed = Meaning::default();
         self.aim(
             &named,
             definition,
             &values,
-            meaning.as_ref().unwrap_or(&Meaning::default()),
+            meaning.as_ref().unwrap_or(&malformed),
         );
         let cluster = if definition.keeps_load() {
             named
@@ -237,7 +234,7 @@ impl Planner<'_> {
             self.cluster.kinds.clear();
             self.answers.forget_wait();
             self.unread_damage.clear();
-            self.cluster.snapshots.follow(SnapshotEffect::Unknown, step);
+            self.follow_snapshot(SnapshotEffect::Unknown, step);
         }
         match meaning {
             Ok(meaning) => {
@@ -252,7 +249,7 @@ impl Planner<'_> {
             Err(message) => {
                 self.uncertain = true;
                 let help = format!("the step is {:?}", definition.expression);
-                self.problem(step, format!("malformed step: {message}"), Some(help));
+                self.advise(step, format!("malformed step: {message}"), help);
             }
         }
     }
@@ -293,12 +290,9 @@ impl Planner<'_> {
         let planned = PlannedStep {
             text: cluster.map_or_else(|| step.value.clone(), |it| aimed_text(it, &step.value)),
             role: declared.or(definition.is_assertion.then_some(StepRole::Claims)),
-            faults: meaning.effects.iter().find_map(|it| match it {
-                Effect::InjectsRandom(faults) => Some(RandomFaults {
-                    is_in_dependency: cluster.is_some(),
-                    ..faults.clone()
-                }),
-                _ => None,
+            faults: meaning.random_faults().map(|faults| RandomFaults {
+                is_in_dependency: cluster.is_some(),
+                ..faults.clone()
             }),
         };
         let current = self.plan.steps.last_mut();
@@ -307,22 +301,17 @@ impl Planner<'_> {
 
     fn require_prometheus(&mut self, step: &Step) {
         if self.facts.settings.run.metrics_query_url.is_none() {
-            self.problem(step, trellis_scenario::Query::NO_SERVER.to_owned(), None);
+            self.problem(step, trellis_scenario::Query::NO_SERVER);
         }
     }
 
     fn ambiguous(&mut self, step: &Step, matching: &[&Definition]) {
         self.uncertain = true;
-        let mut lines: Vec<String> = matching
-            .iter()
-            .map(|found| {
-                let location = found.location;
-                format!(
-                    "  {}  ({}:{})",
-                    found.expression, location.path, location.line
-                )
-            })
-            .collect();
+        let line = |found: &&Definition| {
+            let Location { path, line, .. } = found.location;
+            format!("  {}  ({path}:{line})", found.expression)
+        };
+        let mut lines: Vec<String> = matching.iter().map(line).collect();
         lines.sort();
         let help = format!("the candidates are:\n{}", lines.join("\n"));
         let message = format!(
@@ -330,7 +319,7 @@ impl Planner<'_> {
             matching.len(),
             step.value
         );
-        self.problem(step, message, Some(help));
+        self.advise(step, message, help);
     }
 
     fn effect(&mut self, effect: Effect, step: &Step) {
@@ -356,7 +345,7 @@ impl Planner<'_> {
             Effect::StartsAll(nodes) => self.start_all(&nodes, step),
             Effect::Configures(name) => {
                 if self.knows(&name) {
-                    self.problem(step, already_in_cluster(&name), None);
+                    self.problem(step, already_in_cluster(&name));
                 } else {
                     self.cluster.configured.push((name, step.clone()));
                 }
@@ -380,12 +369,12 @@ impl Planner<'_> {
                 self.operate_on_all(operation, Some(&kind), step);
             }
             Effect::Overrides(node, path, value) => {
-                self.cluster.overrides.add(node, [path, value], step);
+                let of_nodes = &mut self.cluster.overrides.of_nodes;
+                of_nodes.push((node, [path, value], step.clone()));
             }
             Effect::OverridesDeployment(path, value) => {
-                self.cluster
-                    .overrides
-                    .add_to_deployment([path, value], step);
+                let of_deployment = &mut self.cluster.overrides.of_deployment;
+                of_deployment.push(([path, value], step.clone()));
             }
             Effect::OpensWallet(name, account, home) => self.open_wallet(name, account, home, step),
             Effect::UsesWallet(name) => self.use_wallet(&name, step),
@@ -416,7 +405,7 @@ impl Planner<'_> {
             Effect::NamesTransactions => self.names.has_transactions = true,
             Effect::CountsTransactions => self.require_transactions(step),
             Effect::Kind(effect) => self.plan_kinds(effect, step),
-            Effect::Snapshot(effect) => self.cluster.snapshots.follow(effect, step),
+            Effect::Snapshot(effect) => self.follow_snapshot(effect, step),
             Effect::Chain(effect) => self.plan_chain(effect, step),
         }
     }
@@ -427,17 +416,13 @@ impl Planner<'_> {
         if !known.contains(&app.as_str()) {
             let message = format!("unknown application {:?}", app.as_str());
             let help = format!("known applications: {}", known.join(", "));
-            self.problem(step, message, Some(help));
+            self.advise(step, message, help);
         }
         let is_first_cluster = self.plan.nodes.is_empty();
         let is_other = self.app_facts().is_none_or(|it| it.name != app);
         if is_first_cluster && is_other && !self.clusters.used().is_empty() {
-            let message = "an earlier step is about a dependency of another application".to_owned();
-            self.problem(
-                step,
-                message,
-                Some("move this step to the beginning".to_owned()),
-            );
+            let message = "an earlier step is about a dependency of another application";
+            self.advise(step, message, "move this step to the beginning");
         }
         self.cluster.app = Some(app);
     }
@@ -445,8 +430,7 @@ impl Planner<'_> {
     fn start(&mut self, name: NodeName, step: &Step) {
         self.cluster.down.remove(&name);
         self.follow_damage(Operation::Start, Some(&name), step);
-        let has_cluster =
-            self.has_started() || self.clusters.current.is_some() || self.borrowed.is_attached();
+        let has_cluster = self.has_cluster() || self.clusters.current.is_some();
         if self.cluster.described.is_some() || (has_cluster && self.is_name_of_other(&name)) {
             self.mention(&NodeRef::Named(name), step);
         } else if !self.knows(&name) && !self.nodes_of(&self.clusters.current).contains(&name) {
@@ -459,11 +443,7 @@ impl Planner<'_> {
         for node in nodes {
             self.start(node.name.clone(), step);
         }
-        if let Err(error) = start_waves(nodes, &self.known_nodes())
-            && !self.uncertain
-        {
-            self.problem(step, error.to_string(), None);
-        }
+        self.refuse_if_certain(step, start_waves(nodes, &self.known_nodes()).err());
     }
 
     /// The location of `step`, as the origin of external nodes shows it.
@@ -472,8 +452,24 @@ impl Planner<'_> {
         format!("{title}, line {}", step.position.line)
     }
 
-    fn problem(&mut self, step: &Step, message: String, help: Option<String>) {
-        self.problem_at(step.position.line, message, help);
+    /// Reports what is wrong with `step`, if anything.
+    fn refuse(&mut self, step: &Step, wrong: Option<impl ToString>) {
+        if let Some(wrong) = wrong {
+            self.problem(step, wrong.to_string());
+        }
+    }
+
+    /// Like `refuse`, for a problem that an earlier one may have caused.
+    fn refuse_if_certain(&mut self, step: &Step, wrong: Option<impl ToString>) {
+        self.refuse(step, wrong.filter(|_| !self.uncertain));
+    }
+
+    fn problem(&mut self, step: &Step, message: impl Into<String>) {
+        self.problem_at(step.position.line, message.into(), None);
+    }
+
+    fn advise(&mut self, step: &Step, message: impl Into<String>, help: impl Into<String>) {
+        self.problem_at(step.position.line, message.into(), Some(help.into()));
     }
 
     fn problem_at(&mut self, line: usize, message: String, help: Option<String>) {

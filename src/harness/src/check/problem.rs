@@ -47,10 +47,8 @@ pub(crate) struct FeatureText(Arc<NamedSource<Arc<str>>>);
 impl FeatureText {
     /// Wraps the text of the feature at the path `name`.
     pub(crate) fn new(name: &Path, text: impl Into<Arc<str>>) -> Self {
-        Self(Arc::new(NamedSource::new(
-            name.to_string_lossy(),
-            text.into(),
-        )))
+        let source = NamedSource::new(name.to_string_lossy(), text.into());
+        Self(Arc::new(source))
     }
 
     pub(crate) fn at(&self, line: usize) -> Location {
@@ -185,9 +183,7 @@ impl Problem {
 
 impl Diagnostic for Problem {
     fn help<'a>(&'a self) -> Option<Box<dyn fmt::Display + 'a>> {
-        self.help
-            .as_ref()
-            .map(|help| Box::new(help) as Box<dyn fmt::Display>)
+        Some(Box::new(self.help.as_ref()?))
     }
 
     fn source_code(&self) -> Option<&dyn SourceCode> {
@@ -218,6 +214,10 @@ impl Problems {
         locations.extend(location);
     }
 
+    pub(crate) fn extend(&mut self, problems: impl IntoIterator<Item = Problem>) {
+        problems.into_iter().for_each(|it| self.add(it));
+    }
+
     /// All of them, by file and line.
     pub(crate) fn into_sorted(self) -> Vec<Problem> {
         let known = self.known.into_values();
@@ -225,13 +225,8 @@ impl Problems {
             .map(|(problem, locations)| problem.with_locations(&locations))
             .chain(self.undefined.into_problems())
             .collect();
-        problems.sort_by_cached_key(|it| {
-            (
-                it.location.is_none(),
-                it.location.clone(),
-                it.message.clone(),
-            )
-        });
+        let order = |it: &Problem| (it.location.is_none(), it.location.clone(), it.to_string());
+        problems.sort_by_cached_key(order);
         problems
     }
 }

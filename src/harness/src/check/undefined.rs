@@ -15,8 +15,7 @@ use super::{
 };
 use crate::{
     phrase::{CHAIN, Index},
-    world::Definitions,
-    world::Found,
+    world::{Definitions, Found},
 };
 
 /// With more phrases, a summary replaces the excerpts.
@@ -141,11 +140,8 @@ impl Phrase {
             .map(|name| format!("<{name}> is replaced only if the examples have a column {name}"));
         let encoded = with_encoded_blanks(&self.step.value);
         let encoded = encoded.map(|text| format!("write a blank in a request as %20: {text}"));
-        quoted
-            .into_iter()
-            .chain(placeholder)
-            .chain(encoded)
-            .collect()
+        let advice = [quoted, placeholder, encoded];
+        advice.into_iter().flatten().collect()
     }
 }
 

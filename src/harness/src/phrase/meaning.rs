@@ -8,8 +8,8 @@ use trellis_bootstrap::FilePattern;
 use trellis_domain::Operation;
 
 use super::{
-    Amount, ChainEffect, Count, Effect, EffectClaim, KindEffect, NodeRef, Percent, Recorded,
-    SnapshotEffect, Template, Within,
+    Amount, ChainEffect, Count, Effect, EffectClaim, KindEffect, NodeRef, Percent, RandomFaults,
+    Recorded, SnapshotEffect, Template, Within,
 };
 
 #[derive(Default)]
@@ -19,7 +19,7 @@ pub struct Meaning {
     pub(crate) uploads: Vec<String>,
     /// Whether it passes if its texts match nothing.
     pub(super) denies: bool,
-    mentioned: Vec<NodeRef>,
+    pub(super) mentioned: Vec<NodeRef>,
     pub(crate) templates: Vec<Template>,
 }
 
@@ -76,12 +76,8 @@ impl Meaning {
         let recalls = names
             .into_iter()
             .map(|name| Effect::Recalls(Recorded::Value, name));
-        let needs: Vec<Effect> = mentioned
-            .into_iter()
-            .map(Effect::Mentions)
-            .chain(recalls)
-            .collect();
-        self.effects.splice(..0, needs);
+        let mentions = mentioned.into_iter().map(Effect::Mentions);
+        self.effects.splice(..0, mentions.chain(recalls));
         Ok(self)
     }
 
@@ -93,12 +89,11 @@ impl Meaning {
         })
     }
 
-    pub(super) fn mention(&mut self, node: Option<NodeRef>) {
-        self.mentioned.extend(node);
-    }
-
-    pub(super) fn read(&mut self, template: Template) {
-        self.templates.push(template);
+    pub(crate) fn random_faults(&self) -> Option<&RandomFaults> {
+        self.effects.iter().find_map(|it| match it {
+            Effect::InjectsRandom(faults) => Some(faults),
+            _ => None,
+        })
     }
 }
 
@@ -138,7 +133,7 @@ pub fn does_to_each(operation: Operation, nodes: impl IntoIterator<Item = NodeRe
 
 impl Argument for NodeRef {
     fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
-        meaning.mention(Some(self.clone()));
+        meaning.mentioned.push(self.clone());
         Ok(())
     }
 }
@@ -196,7 +191,7 @@ impl Effects for Upload {
 
 impl Effects for Template {
     fn add_to(self, meaning: &mut Meaning) {
-        meaning.read(self);
+        meaning.templates.push(self);
     }
 }
 

@@ -180,7 +180,7 @@ text!(RequestText: str::trim, CommandText: str::to_owned, SearchedText: unescape
 
 impl Argument for NodesRef {
     fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
-        meaning.mention(self.node());
+        meaning.mentioned.extend(self.node());
         meaning.denies |= self.may_be_none();
         Ok(())
     }
@@ -188,7 +188,7 @@ impl Argument for NodesRef {
 
 impl Argument for ValueText {
     fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
-        meaning.read(Template::of_condition(self.0.clone(), false));
+        Template::plain(self.0.clone()).add_to(meaning);
         self.sample().map(drop)
     }
 }
@@ -202,7 +202,7 @@ impl Argument for ConditionText {
 
 impl Argument for RequestText {
     fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
-        meaning.read(Template::of_request(self.0.clone()));
+        Template::of_request(self.0.clone()).add_to(meaning);
         Effect::Reads(Reads::Request(self.to_string())).add_to(meaning);
         Ok(())
     }
@@ -210,7 +210,7 @@ impl Argument for RequestText {
 
 impl Argument for CommandText {
     fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
-        meaning.read(Template::of_request(self.0.clone()));
+        Template::of_request(self.0.clone()).add_to(meaning);
         for credential in trellis_requests::credentials_in(self.as_str()) {
             Effect::Authorizes(credential.to_owned()).add_to(meaning);
         }
@@ -221,7 +221,7 @@ impl Argument for CommandText {
 
 impl Argument for SearchedText {
     fn state(&self, meaning: &mut Meaning) -> Result<(), String> {
-        meaning.read(Template::plain(self.0.clone()));
+        Template::plain(self.0.clone()).add_to(meaning);
         Ok(())
     }
 }

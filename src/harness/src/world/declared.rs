@@ -43,11 +43,6 @@ pub struct Declared {
 impl Extension for Declared {}
 
 impl Declared {
-    /// For the check, which needs only what changes the options.
-    pub(crate) fn set_nodes(&mut self, nodes: usize) {
-        self.nodes = nodes;
-    }
-
     /// Likewise.
     pub(crate) fn add_transfers(&mut self, users: Option<u64>) {
         self.users = users.or(self.users);

@@ -3,7 +3,7 @@
 use regex::regex;
 use trellis_gherkin::{Feature, Location, Pickle, Scenario};
 
-use crate::check::problem::{FeatureText, Problem, Problems};
+use super::{FileProblems, first_rows};
 
 /// The most words of a keyword in other languages than English, as in `Étant donné que`.
 const KEYWORD_WORDS_MAX: usize = 4;
@@ -17,8 +17,7 @@ pub(super) fn refuse_steps_in_descriptions(
     feature: &Feature,
     selected: &[Pickle<'_>],
     is_known: &dyn Fn(&str) -> bool,
-    text: &FeatureText,
-    problems: &mut Problems,
+    problems: &mut FileProblems<'_>,
 ) {
     let keyword_words = match feature.language {
         "en" => 1,
@@ -35,7 +34,7 @@ pub(super) fn refuse_steps_in_descriptions(
             return;
         };
         // Comments may stand between the lines of a description.
-        let mut below = text.as_str().lines().skip(title.line);
+        let mut below = problems.text.as_str().lines().skip(title.line);
         let distance = below.position(|line| line.trim() == step.trim());
         let line = title.line + distance.map_or(0, |distance| distance + 1);
         let message = format!(
@@ -43,7 +42,7 @@ pub(super) fn refuse_steps_in_descriptions(
             step.trim()
         );
         let help = "check the spelling and the case of its keyword, that nothing is before it and a plain space after it, and that a title such as `Scenario:` with a colon is above it; if it is prose, end it with a full stop or begin the line with #";
-        problems.add(Problem::new(text, line, message).with_help(help.to_owned()));
+        problems.add(line, &message, Some(help));
     };
     refuse(feature.location, &feature.description, None);
     for rule in &feature.rules {
@@ -53,8 +52,7 @@ pub(super) fn refuse_steps_in_descriptions(
     for background in feature.background.iter().chain(of_rules) {
         refuse(background.location, &background.description, None);
     }
-    for rows in selected.chunk_by(|a, b| std::ptr::eq(a.scenario, b.scenario)) {
-        let scenario = rows[0].scenario;
+    for Pickle { scenario, .. } in first_rows(selected) {
         refuse(scenario.location, &scenario.description, Some(scenario));
         for examples in &scenario.examples {
             refuse(examples.location, &examples.description, Some(scenario));

@@ -64,9 +64,8 @@ impl Selection {
         for input in inputs {
             let (path, lines) = split_lines(input);
             let found = find(path, root)?;
-            if let Some(reason) = found
-                .why_empty(lines.iter().copied().max())
-                .filter(|_| !self.inputs.is_empty())
+            if !self.inputs.is_empty()
+                && let Some(reason) = found.why_empty(lines.iter().copied().max())
             {
                 if self.allow_empty {
                     continue;
@@ -128,10 +127,8 @@ fn split_lines(input: &str) -> (&str, Vec<usize>) {
 fn bases(root: &Path) -> Vec<PathBuf> {
     let here = std::env::current_dir().ok();
     let above = root.parent().map(Path::to_owned);
-    here.into_iter()
-        .chain(above)
-        .chain([root.to_owned()])
-        .collect()
+    let bases = [here, above, Some(root.to_owned())];
+    bases.into_iter().flatten().collect()
 }
 
 fn resolve(path: &str, root: &Path) -> Option<PathBuf> {
@@ -182,13 +179,11 @@ fn walk(folder: &Path, pattern: &str) -> Result<Found, SelectionError> {
     let mut found = Found::default();
     for entry in walker {
         match entry {
+            Ok(entry) if !is_feature(&entry.path().to_string_lossy()) => {}
             Ok(entry) => found.files.push(entry.into_path()),
             Err(error) => found.unreadable.extend(unreadable_path(&error)),
         }
     }
-    found
-        .files
-        .retain(|path| is_feature(&path.to_string_lossy()));
     found.files.sort();
     Ok(found)
 }

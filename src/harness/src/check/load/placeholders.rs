@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use regex::regex;
 use trellis_gherkin::{Pickle, Step};
 
-use crate::check::problem::{FeatureText, Problem, Problems};
+use super::FileProblems;
 
 /// Elements of HTML that need no closing tag.
 const UNCLOSED_ELEMENTS: [&str; 24] = [
@@ -16,8 +16,7 @@ const UNCLOSED_ELEMENTS: [&str; 24] = [
 /// Refuses the unknown placeholders of the `selected` outlines, and returns the lines of their steps.
 pub(super) fn refuse_unknown_placeholders(
     selected: &[Pickle<'_>],
-    text: &FeatureText,
-    problems: &mut Problems,
+    problems: &mut FileProblems<'_>,
 ) -> BTreeSet<usize> {
     let mut refused = BTreeSet::new();
     let title = |pickle: &Pickle<'_>| pickle.example.map(|example| example.examples.location);
@@ -35,7 +34,7 @@ pub(super) fn refuse_unknown_placeholders(
                     (false, true) if !is_markup(name, step) => in_background(name),
                     _ => continue,
                 };
-                problems.add(Problem::new(text, line, message).with_help(help));
+                problems.add(line, &message, Some(&help));
                 refused.insert(step.location.line);
             }
         }

@@ -84,12 +84,8 @@ impl Parameter {
 
     /// The same, or in a tag.
     pub(super) fn is_used_in(&self, texts: &[String]) -> bool {
-        let has_tag = |text: &String| {
-            Text::from(text)
-                .tags()
-                .iter()
-                .any(|it| self.is_operand_of(it))
-        };
+        let has_it = |tag: &Tag| self.is_operand_of(tag);
+        let has_tag = |text: &String| Text::from(text).tags().iter().any(has_it);
         self.is_in(texts) || texts.iter().any(has_tag)
     }
 
@@ -145,17 +141,15 @@ impl<'a> Argument<'a> {
             }
             _ => None,
         };
-        typed.map_or_else(
-            || {
-                let (text, environment) = self.split();
-                Source::Text {
-                    text: text.into(),
-                    environment: environment.map(str::to_owned),
-                    is_untyped: self.is_untyped,
-                }
-            },
-            Source::Value,
-        )
+        if let Some(value) = typed {
+            return Source::Value(value);
+        }
+        let (text, environment) = self.split();
+        Source::Text {
+            text: text.into(),
+            environment: environment.map(str::to_owned),
+            is_untyped: self.is_untyped,
+        }
     }
 
     /// Its text, and the `env(NAME)` at its end.
@@ -221,13 +215,10 @@ pub(super) fn stray<'a>(steps: &'a [String], parameters: &[Parameter]) -> Option
     let found = found.filter(|it| it.name("type").is_none());
     let mut names = found.filter_map(|it| Some(it.name("name")?.as_str()));
     names.find(|name| {
-        let distances = || {
-            parameters
-                .iter()
-                .map(|it| strsim::osa_distance(&it.name, name))
-        };
+        let distance = |it: &Parameter| strsim::osa_distance(&it.name, name);
+        let nearest = parameters.iter().map(distance).min().unwrap_or(usize::MAX);
         let is_type = !name.is_empty() && compile(&format!("{{{name}}}")).is_some();
-        distances().all(|it| it > 0) && (is_type || distances().any(|it| it <= name.len() / 3))
+        nearest > 0 && (is_type || nearest <= name.len() / 3)
     })
 }
 
@@ -320,12 +311,8 @@ impl Filling<'_> {
             if operands.is_empty() {
                 return written.to_owned();
             }
-            self.add(
-                &mut variables.late,
-                "late",
-                Source::Expression(tag.clone(), operands),
-                written,
-            )
+            let source = Source::Expression(tag.clone(), operands);
+            self.add(&mut variables.late, "late", source, written)
         })
     }
 
@@ -360,12 +347,8 @@ impl Filling<'_> {
                 Part::Cell => !argument.is_template(),
             };
             if is_data && self.named >> index & 1 == 1 {
-                return self.add(
-                    &mut variables.named,
-                    "named",
-                    argument.source(),
-                    &argument.value,
-                );
+                let source = argument.source();
+                return self.add(&mut variables.named, "named", source, &argument.value);
             }
             let is_plain = |it: char| it.is_alphanumeric() || "_-.".contains(it);
             if is_data && self.sampled >> index & 1 == 1 && !argument.value.chars().all(is_plain) {
@@ -398,12 +381,9 @@ impl Filling<'_> {
         source: Source,
         written: &str,
     ) -> String {
+        let index = variables.len();
         let variable = Variable {
-            name: format!(
-                "{ARGUMENT_PREFIX}{group}_{}_{}",
-                self.depth,
-                variables.len()
-            ),
+            name: format!("{ARGUMENT_PREFIX}{group}_{}_{index}", self.depth),
             source,
             written: written.to_owned(),
         };

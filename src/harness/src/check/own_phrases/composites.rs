@@ -26,9 +26,8 @@ pub(crate) fn composite_phrase(text: &str) -> Result<Option<&'static OwnPhrase>,
     let entry = ALL
         .iter()
         .find(|(definition, _)| std::ptr::eq(*definition, found));
-    entry
-        .map(|(_, phrase)| phrase.as_ref().map_err(String::clone))
-        .transpose()
+    let phrase = entry.map(|(_, phrase)| phrase.as_ref().map_err(String::clone));
+    phrase.transpose()
 }
 
 fn read(definition: &'static Definition) -> Option<Result<OwnPhrase, String>> {
@@ -42,12 +41,7 @@ fn read(definition: &'static Definition) -> Option<Result<OwnPhrase, String>> {
     written.each_row = owned(composite.each_row);
     written.file = place.path.into();
     written.line = place.line as usize;
-    Some(
-        OwnPhrase::read(&written, Some(definition), &Recalled::new()).map_err(|problem| {
-            format!(
-                "`expands!` for {:?} ({}:{}) {problem}",
-                composite.expression, place.path, place.line
-            )
-        }),
-    )
+    let phrase = OwnPhrase::read(&written, Some(definition), &Recalled::new());
+    let name = format!("{:?} ({}:{})", composite.expression, place.path, place.line);
+    Some(phrase.map_err(|problem| format!("`expands!` for {name} {problem}")))
 }

@@ -60,11 +60,7 @@ impl Planner<'_> {
             | [Effect::Founds(names), Effect::Kind(_) | Effect::Chain(_)] => {
                 let mut nodes: Nodes = names.iter().map(|name| (name.clone(), None)).collect();
                 if let [_, Effect::Kind(KindEffect::Founds(kinds))] = effects {
-                    nodes.extend(
-                        kinds
-                            .iter()
-                            .map(|(node, kind)| (node.clone(), Some(kind.clone()))),
-                    );
+                    nodes.extend(kinds.iter().cloned().map(|(node, kind)| (node, Some(kind))));
                 }
                 self.borrow_instead(against, nodes, step);
             }
@@ -74,8 +70,7 @@ impl Planner<'_> {
                     "this step sets up nodes, but the run borrows those of {}",
                     against.name
                 );
-                let help = "run this scenario without --against".to_owned();
-                self.problem(step, message, Some(help));
+                self.advise(step, message, "run this scenario without --against");
             }
             _ => return false,
         }
@@ -89,18 +84,19 @@ impl Planner<'_> {
             .is_some_and(|it| it.may_change && it.can_undo(operation))
     }
 
-    /// What to do about an `operation` that is refused on a kept cluster.
-    pub(super) fn advice_for_kept(&self, operation: Operation) -> Option<String> {
-        let advice = match operation {
-            _ if self.kept.as_ref()?.can_undo(operation) => {
+    /// Reports a refused `operation`. On a kept cluster, it also says what would allow it.
+    pub(super) fn refuse_operation(&mut self, operation: Operation, message: String, step: &Step) {
+        let advice = match (&self.kept, operation) {
+            (None, _) => return self.problem(step, message),
+            (Some(kept), _) if kept.can_undo(operation) => {
                 "add --allow-changes, with which Trellis undoes this after the scenario"
             }
-            Operation::DisturbNetwork => {
+            (_, Operation::DisturbNetwork) => {
                 "start the cluster with `trellis up --network-faults`, and add --allow-changes"
             }
             _ => "Trellis cannot undo this on a kept cluster; run this scenario without --against",
         };
-        Some(advice.to_owned())
+        self.advise(step, message, advice);
     }
 
     /// The managed nodes, or those of the kept cluster that stand in for them.
@@ -113,13 +109,9 @@ impl Planner<'_> {
     }
 
     fn borrow_instead(&mut self, against: &Against, nodes: Nodes, step: &Step) {
-        let Against {
-            name,
-            layout,
-            may_change,
-        } = against;
+        let Against { name, layout, .. } = against;
         self.kept = Some(against.clone());
-        self.plan.may_change = *may_change;
+        self.plan.may_change = against.may_change;
         let app = self.app_facts().map_or(&layout.app, |it| &it.name).clone();
         if app != layout.app || nodes != layout.nodes {
             let message = format!(
@@ -132,7 +124,7 @@ impl Planner<'_> {
                 "start such a cluster with `trellis up {app} {}`",
                 up_option(&nodes)
             );
-            self.problem(step, message, Some(help));
+            self.advise(step, message, help);
         }
         self.plan.against = Some(name.clone());
         self.attach(name, step);

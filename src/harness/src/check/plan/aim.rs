@@ -23,12 +23,7 @@ pub(super) struct Aim {
 impl Planner<'_> {
     /// Whether a step can begin with `in NAME`. Reports why not.
     pub(super) fn check_cluster(&mut self, name: &NodeName, step: &Step) -> bool {
-        let known: Vec<&str> = self
-            .clusters
-            .needed
-            .iter()
-            .map(|it| it.nodes.cluster.as_str())
-            .collect();
+        let known: Vec<&str> = self.clusters.names().map(NodeName::as_str).collect();
         let (message, help) = match known.iter().filter(|it| **it == name.as_str()).count() {
             1 => return true,
             0 if known.is_empty() => (
@@ -45,7 +40,7 @@ impl Planner<'_> {
             ),
         };
         self.uncertain = true;
-        self.problem(step, message, Some(help));
+        self.advise(step, message, help);
         false
     }
 
@@ -57,8 +52,7 @@ impl Planner<'_> {
         values: &[String],
         meaning: &Meaning,
     ) {
-        let has_started = self.has_started() || self.borrowed.is_attached();
-        let nodes = definition.deciding_nodes(values, meaning, has_started);
+        let nodes = definition.deciding_nodes(values, meaning, self.has_cluster());
         let key = named.clone().or_else(|| self.common_cluster(&nodes));
         self.turn_to(&key);
         let acts_on_any = key.is_none() && definition.subjects().is_empty();
@@ -91,9 +85,8 @@ impl Planner<'_> {
 
     /// Refuses a step in a dependency that would choose its nodes. Returns whether it has.
     pub(super) fn refuse_setup(&mut self, meaning: &Meaning, step: &Step) -> bool {
-        let has_started = self.has_started() || self.borrowed.is_attached();
         let sets_up = |effect: &Effect| match effect {
-            Effect::Starts(_) | Effect::StartsAll(_) => !has_started,
+            Effect::Starts(_) | Effect::StartsAll(_) => !self.has_cluster(),
             Effect::Uses(_)
             | Effect::Founds(_)
             | Effect::Capacity(_)
@@ -118,7 +111,7 @@ impl Planner<'_> {
             return false;
         };
         let help = format!("remove `in {name},`, or change `needs` in the application file");
-        self.problem(step, started_by_needs(name), Some(help));
+        self.advise(step, started_by_needs(name), help);
         true
     }
 
@@ -144,7 +137,7 @@ impl Planner<'_> {
                     joined(nodes, ", ")
                 ))
             }
-            [Some(_)] if !self.has_started() && !self.borrowed.is_attached() => Some(format!(
+            [Some(_)] if !self.has_cluster() => Some(format!(
                 "the dependency {name} starts with the first managed node, and the scenario has none so far"
             )),
             [key] if key == current || self.aim.reaches_others => None,
@@ -163,14 +156,8 @@ impl Planner<'_> {
     pub(super) fn nameable_nodes(&self) -> Vec<NodeName> {
         let mut known = self.known_nodes();
         if self.aim.reaches_others && self.has_started() {
-            let needed = self
-                .clusters
-                .needed
-                .iter()
-                .map(|it| Some(it.nodes.cluster.clone()));
-            let others = needed
-                .chain([None])
-                .filter(|it| *it != self.clusters.current);
+            let all = self.clusters.names().cloned().map(Some).chain([None]);
+            let others = all.filter(|it| *it != self.clusters.current);
             known.extend(others.flat_map(|it| self.nodes_of(&it)));
         }
         known
@@ -178,11 +165,7 @@ impl Planner<'_> {
 
     /// Replaces the name of a cluster by its nodes, among the victims of random faults.
     pub(super) fn spread_random_faults(&self, meaning: &mut Meaning) {
-        if !meaning
-            .effects
-            .iter()
-            .any(|it| matches!(it, Effect::InjectsRandom(_)))
-        {
+        if meaning.random_faults().is_none() {
             return;
         }
         let spread = |effect: Effect| match effect {

@@ -43,7 +43,7 @@ impl Planner<'_> {
         if let Some(line) = self.answers.skipped_in.take() {
             let message = format!("`the answer` is not the response of the wait in line {line}");
             let help = "to judge that response, give the wait a condition, such as `with status = 200` for a request or `with /` for a command; to judge an earlier response, move this step above the wait";
-            self.problem(step, message, Some(help.to_owned()));
+            self.advise(step, message, help);
         }
     }
 

@@ -44,14 +44,17 @@ impl PlannedChain {
 impl Planner<'_> {
     /// Follows what a step does with the chain.
     pub(super) fn plan_chain(&mut self, effect: ChainEffect, step: &Step) {
-        let app = self.app_facts().and_then(|app| app.registered.clone());
+        let app = self.step_app().cloned();
         let planned = &mut self.cluster.chain;
         let mut options = planned.options.clone();
         match effect {
             ChainEffect::Sets(option) => option.set_in(&mut options),
             ChainEffect::StartsPublicChain(nodes) => planned.public_nodes = Some(nodes),
-            ChainEffect::RoughensPeers => return self.check_roughness(step),
-            ChainEffect::DeclaresNodes(nodes) => planned.declared.set_nodes(nodes),
+            ChainEffect::RoughensPeers => {
+                let wrong = roughness_of(step, planned.public_nodes).err();
+                return self.refuse_if_certain(step, wrong);
+            }
+            ChainEffect::DeclaresNodes(nodes) => planned.declared.nodes = nodes,
             ChainEffect::DeclaresTransfers(users) => planned.declared.add_transfers(users),
             ChainEffect::RunsDeclared => {
                 let chain = app.as_ref().and_then(SuiteApp::chain);
@@ -64,19 +67,10 @@ impl Planner<'_> {
         }
     }
 
-    fn check_roughness(&mut self, step: &Step) {
-        if let Err(message) = roughness_of(step, self.cluster.chain.public_nodes)
-            && !self.uncertain
-        {
-            self.problem(step, message, None);
-        }
-    }
-
     /// Refuses the first step whose options the application refuses; the first of the scenario if it cannot start nodes at all.
     pub(super) fn check_chain_options(&mut self, known: &mut Refusals) {
         let planned = std::mem::take(&mut self.cluster.chain);
-        let app = self.app_facts().filter(|app| app.missing.is_empty());
-        let Some(app) = app.and_then(|app| app.registered.clone()) else {
+        let Some(app) = self.installed_app() else {
             return;
         };
         let Some(chain) = app.chain() else { return };
@@ -94,7 +88,7 @@ impl Planner<'_> {
         if planned.changes.is_empty() && nodes.is_empty() {
             return;
         }
-        let first = self.target.steps().next();
+        let first = self.target.steps().next().map(|(_, step)| step);
         if refusal(&planned.options).is_none() {
             let mut options = completed(&planned.options);
             options
@@ -103,12 +97,9 @@ impl Planner<'_> {
             // A kind whose program is missing only skips the scenario.
             if self.lacks.is_empty()
                 && let Err(error) = chain.check_kinds(&options, &planned.kinds)
-                && let Some(step) = planned
-                    .step_of_kind
-                    .as_ref()
-                    .or(first.map(|(_, step)| step))
+                && let Some(step) = planned.step_of_kind.as_ref().or(first)
             {
-                self.problem(step, error.to_string(), None);
+                self.problem(step, error.to_string());
             }
             return;
         }
@@ -117,12 +108,9 @@ impl Planner<'_> {
             .changes
             .iter()
             .map(|(options, step)| (options, step));
-        let mut changes = first
-            .map(|(_, step)| (&plain, step))
-            .into_iter()
-            .chain(changes);
+        let mut changes = first.map(|step| (&plain, step)).into_iter().chain(changes);
         if let Some((why, step)) = changes.find_map(|(it, step)| Some((refusal(it)?, step))) {
-            self.problem(step, why, None);
+            self.problem(step, why);
         }
     }
 }

@@ -118,11 +118,8 @@ impl Planner<'_> {
 
     fn plan_probes(&mut self, absence: Absence) {
         for fault in &self.open_faults {
-            let planned = self
-                .plan
-                .probes
-                .entry((fault.step.clone(), self.clusters.current.clone()))
-                .or_insert(absence);
+            let key = (fault.step.clone(), self.clusters.current.clone());
+            let planned = self.plan.probes.entry(key).or_insert(absence);
             *planned = absence.max(*planned);
         }
     }

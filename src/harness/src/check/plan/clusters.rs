@@ -62,6 +62,10 @@ struct Parked {
 }
 
 impl Clusters {
+    /// The names of all dependencies.
+    pub(super) fn names(&self) -> impl Iterator<Item = &NodeName> {
+        self.needed.iter().map(|it| &it.nodes.cluster)
+    }
     pub(super) fn find(&self, name: &NodeName) -> Option<&NeededCluster> {
         self.needed.iter().find(|it| it.nodes.cluster == *name)
     }
@@ -78,6 +82,10 @@ impl Clusters {
 }
 
 impl Planner<'_> {
+    /// Whether the scenario has started a managed node, or is attached to a cluster.
+    pub(super) fn has_cluster(&self) -> bool {
+        self.has_started() || self.borrowed.is_attached()
+    }
     /// Whether the scenario has started its nodes, and with them the dependencies.
     pub(super) fn has_started(&self) -> bool {
         let own = self.clusters.parked.get(&None);
@@ -91,12 +99,8 @@ impl Planner<'_> {
         let managed = parked.or((*key == self.clusters.current).then_some(&self.cluster.managed));
         let needed = key.as_ref().and_then(|name| self.clusters.find(name));
         let declared = needed.into_iter().flat_map(|it| &it.nodes.names);
-        managed
-            .into_iter()
-            .flatten()
-            .chain(declared)
-            .cloned()
-            .collect()
+        let nodes = managed.into_iter().flatten().chain(declared);
+        nodes.cloned().collect()
     }
 
     /// The clusters that have a node `name`. The current one hides all others, and so does the scenario's own.
@@ -108,11 +112,8 @@ impl Planner<'_> {
         if self.borrowed.has(name) || has(&None) {
             return vec![None];
         }
-        let needed = self.clusters.needed.iter();
-        needed
-            .map(|it| Some(it.nodes.cluster.clone()))
-            .filter(has)
-            .collect()
+        let needed = self.clusters.names().cloned().map(Some);
+        needed.filter(has).collect()
     }
 
     /// The requirements of the current cluster, if it is a dependency.
@@ -144,11 +145,8 @@ impl Planner<'_> {
         self.cluster.app = Some(needed.facts.name.clone());
         self.cluster.uses_kinds |= !nodes.kinds.is_empty();
         if self.cluster.managed.is_empty() && self.has_started() {
-            let kinds = nodes
-                .names
-                .iter()
-                .map(|it| (it.clone(), nodes.kinds.get(it).cloned()));
-            self.cluster.kinds = kinds.collect();
+            let with_kind = |name: &NodeName| (name.clone(), nodes.kinds.get(name).cloned());
+            self.cluster.kinds = nodes.names.iter().map(with_kind).collect();
             self.cluster.managed.extend(nodes.names.iter().cloned());
             self.cluster
                 .snapshots

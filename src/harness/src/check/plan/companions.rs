@@ -11,17 +11,8 @@ impl Planner<'_> {
         if self.uncertain {
             return;
         }
-        for (
-            index,
-            (
-                Defined {
-                    definition,
-                    cluster,
-                },
-                step,
-            ),
-        ) in steps.iter().enumerate()
-        {
+        for (index, (defined, step)) in steps.iter().enumerate() {
+            let (definition, cluster) = (defined.definition, &defined.cluster);
             // Each cluster has its own load, clients and chain.
             let is_local = definition.keeps_load() || !definition.subjects().is_empty();
             let needs = definition.declaration.into_iter();
@@ -49,8 +40,7 @@ impl Planner<'_> {
                 } else {
                     "add that step, or remove this one"
                 };
-                let help = help.to_owned();
-                self.problem(step, message, Some(help));
+                self.advise(step, message, help);
             }
         }
     }

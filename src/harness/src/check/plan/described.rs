@@ -21,7 +21,7 @@ impl Planner<'_> {
                     ClusterFileError::Unavailable { name, install } => {
                         self.lacks.push(Program::named(name, install));
                     }
-                    ClusterFileError::Invalid(_) => self.problem(step, in_one_line(&error), None),
+                    ClusterFileError::Invalid(_) => self.problem(step, in_one_line(&error)),
                 };
             }
         };
@@ -34,18 +34,16 @@ impl Planner<'_> {
     }
 
     fn read_cluster(&mut self, files: &str) -> Result<DescribedCluster, ClusterFileError> {
-        let wrong = |text: String| ClusterFileError::Invalid(text.into());
+        let wrong = |text: &str| ClusterFileError::Invalid(text.into());
         let Some(reader) = &self.facts.cluster_files else {
-            return Err(wrong(
-                "this suite does not support Compose files".to_owned(),
-            ));
+            return Err(wrong("this suite does not support Compose files"));
         };
         let feature = &self.loaded.file;
         let folder = feature.parent().unwrap_or(Path::new(""));
         let found = files.split(':').map(|file| {
             find(folder, file).ok_or_else(|| {
                 let folder = folder.display();
-                wrong(format!(
+                wrong(&format!(
                     "cannot find the file {file:?} in {folder} or a folder above it"
                 ))
             })

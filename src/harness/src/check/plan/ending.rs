@@ -5,7 +5,7 @@ use trellis_sessions::{FindError, Program};
 use super::Planner;
 use crate::{
     check::{AppFacts, problem::Problem},
-    world::{ScenarioPlan, SuiteApp},
+    world::ScenarioPlan,
 };
 
 impl Planner<'_> {
@@ -24,12 +24,8 @@ impl Planner<'_> {
         self.plan.nodes.extend(self.cluster.managed.iter().cloned());
         self.plan.app.clone_from(&self.cluster.app);
         if self.lacks_app() {
-            let first = self
-                .facts
-                .apps
-                .first()
-                .and_then(|it| it.registered.as_ref());
-            let error = first.and_then(SuiteApp::ambiguity);
+            let first = self.facts.apps.first();
+            let error = first.and_then(|it| it.registered.as_ref()?.ambiguity());
             if let Some(error) = error.or((!self.uncertain).then_some(FindError::NoDefault)) {
                 let help = "or name one with `the application is \"..\"`".to_owned();
                 self.problems.add(at(error.to_string()).with_help(help));
@@ -69,35 +65,27 @@ impl Planner<'_> {
 
     /// Whether the scenario names no application, and no default one can run its nodes.
     fn lacks_app(&self) -> bool {
-        let files = self.facts.cluster_files.as_ref();
-        let needs_file =
-            |app: &AppFacts| files.is_some_and(|files| *files.application().name() == app.name);
-        let starts_nodes = !self.cluster.managed.is_empty() && self.cluster.described.is_none();
-        self.cluster.app.is_none()
-            && self
-                .app_facts()
-                .is_none_or(|app| starts_nodes && needs_file(app))
+        let is_unfit = |app: &AppFacts| self.starts_nodes_of_app() && self.facts.needs_file(app);
+        self.cluster.app.is_none() && self.app_facts().is_none_or(is_unfit)
+    }
+
+    fn starts_nodes_of_app(&self) -> bool {
+        !self.cluster.managed.is_empty() && self.cluster.described.is_none()
     }
 
     /// The name of its application, if it starts nodes from a file that only describes running ones.
     fn app_without_program(&self) -> Option<String> {
         let file = self.step_app()?.inner.file.as_ref()?.file();
-        let starts_nodes = !self.cluster.managed.is_empty() && self.cluster.described.is_none();
         let has_only_chain =
             file.chain().is_some() && file.program.is_none() && file.image.is_none();
-        (starts_nodes && has_only_chain).then(|| file.name.to_string())
+        (self.starts_nodes_of_app() && has_only_chain).then(|| file.name.to_string())
     }
 
     /// The programs that it needs and that this machine lacks.
     fn missing(&self) -> Vec<Program> {
         let starts_nodes = !self.cluster.managed.is_empty() || self.borrowed.foreign > 0;
         let app = self.app_facts().filter(|_| starts_nodes);
-        let missing = app.map(|app| &app.missing);
-        missing
-            .into_iter()
-            .flatten()
-            .chain(&self.lacks)
-            .cloned()
-            .collect()
+        let missing = app.into_iter().flat_map(|app| &app.missing);
+        missing.chain(&self.lacks).cloned().collect()
     }
 }

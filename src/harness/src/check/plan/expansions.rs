@@ -18,8 +18,7 @@ impl Planner<'_> {
         step: &Step,
         lookup: &mut Lookup,
     ) -> Option<Vec<(Defined, Step)>> {
-        let own = self.app_facts().and_then(|app| lookup.own.get(&app.name));
-        let own = own.cloned().unwrap_or_default();
+        let own = self.own_phrases(lookup);
         if self.loaded.unfilled.contains(&step.position.line) {
             return None;
         }
@@ -28,8 +27,8 @@ impl Planner<'_> {
             Ok(expansion) => self.follow(expansion, lookup),
             Err(message) => {
                 self.uncertain = true;
-                self.cluster.snapshots.follow(SnapshotEffect::Unknown, step);
-                self.problem(step, message, None);
+                self.follow_snapshot(SnapshotEffect::Unknown, step);
+                self.problem(step, message);
                 Vec::new()
             }
         })
@@ -44,9 +43,7 @@ impl Planner<'_> {
         let (name, step) = split_step(step);
         let name = name?;
         let needed = self.clusters.find(&name)?;
-        for mistake in needed.mistakes.take() {
-            self.problems.add(mistake);
-        }
+        self.problems.extend(needed.mistakes.take());
         let expansion =
             expansion_of(&step, &needed.phrases).or_else(|| expansion_of(&step, own))?;
         Some(expansion.map(|mut expansion| {
@@ -78,39 +75,32 @@ impl Planner<'_> {
     /// Reports a step without a phrase, or with one of another application.
     pub(super) fn undefined(&mut self, phrase: Arc<str>, step: &Step, lookup: &Lookup) {
         let mut needed = self.clusters.needed.iter();
-        if let Some(needed) = needed.find(|it| !matches!(it.phrases.find(&step.value), Ok(None))) {
+        if let Some(needed) = needed.find(|it| it.phrases.has(&step.value)) {
             let name = &needed.nodes.cluster;
             let message = format!("{:?} is a phrase of the dependency {name}", step.value);
-            return self.problem(
-                step,
-                message,
-                Some(format!("begin the step with `in {name},`")),
-            );
+            return self.advise(step, message, format!("begin the step with `in {name},`"));
         }
         let mut apps = self.facts.apps.iter().map(|it| &it.name);
-        let defines = |name: &&_| {
-            lookup
-                .own
-                .get(*name)
-                .is_some_and(|it| !matches!(it.find(&step.value), Ok(None)))
-        };
+        let defines = |name: &&_| lookup.own.get(*name).is_some_and(|it| it.has(&step.value));
         if let Some(other) = apps.find(defines) {
             let message = format!("{:?} is a phrase of the application {other}", step.value);
             let help = format!("write `the application is \"{other}\"` before it");
-            return self.problem(step, message, Some(help));
+            return self.advise(step, message, help);
         }
         let app = self.app_facts();
         let vocabulary = Vocabulary {
             app: app.map(|it| it.name.clone()),
-            own: app
-                .and_then(|it| lookup.own.get(&it.name))
-                .cloned()
-                .unwrap_or_default(),
+            own: self.own_phrases(lookup),
             has_chain: app.is_none_or(|it| it.subjects.contains(&CHAIN)),
         };
         self.problems
             .undefined
             .add(phrase, step, &self.loaded.text, vocabulary);
+    }
+
+    fn own_phrases(&self, lookup: &Lookup) -> Arc<OwnPhrases> {
+        let own = self.app_facts().and_then(|app| lookup.own.get(&app.name));
+        own.cloned().unwrap_or_default()
     }
 }
 

@@ -56,8 +56,7 @@ impl Planner<'_> {
         for (_, step) in std::mem::take(&mut self.unread_damage) {
             if !self.uncertain {
                 let message = "no later step starts this node, so its damage is never read";
-                let help = "add a step `I start {node}` after it".to_owned();
-                self.problem(&step, message.to_owned(), Some(help));
+                self.advise(&step, message, "add a step `I start {node}` after it");
             }
         }
     }
@@ -96,15 +95,12 @@ impl Planner<'_> {
             return;
         };
         let mut members = BTreeSet::from_iter(self.members());
-        members.extend(
-            names
-                .iter()
-                .flat_map(|(node, _)| self.nodes_of(&self.cluster_of(node))),
-        );
-        let members = Vec::from_iter(members);
-        if let Err(error) = groups.partition(&names, &members).check(&members) {
-            self.problem(step, error.to_string(), None);
+        for (node, _) in &names {
+            members.extend(self.nodes_of(&self.cluster_of(node)));
         }
+        let members = Vec::from_iter(members);
+        let partition = groups.partition(&names, &members);
+        self.refuse(step, partition.check(&members).err());
     }
 
     /// Notes the cluster of the node that a step with these `effects` isolates.
@@ -118,12 +114,6 @@ impl Planner<'_> {
             node.filter(|it| effects.contains(&Effect::Isolates) && !it.is_isolated())
         {
             self.isolated_in = Some(self.cluster_of(node));
-        }
-    }
-
-    pub(super) fn check_isolated(&mut self, step: &Step) {
-        if self.isolated_in.is_none() && !self.uncertain {
-            self.problem(step, crate::world::NONE_ISOLATED.to_owned(), None);
         }
     }
 }

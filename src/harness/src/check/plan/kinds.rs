@@ -21,13 +21,10 @@ impl Planner<'_> {
             let kinds = match parameter {
                 "node_kind" => match value.parse() {
                     Ok(KindRef(kind)) => vec![kind],
-                    Err(error) => return self.problem(step, error.to_string(), None),
+                    Err(error) => return self.problem(step, error.to_string()),
                 },
-                "node_kinds" => {
-                    let counts = value.parse::<KindList>().into_iter();
-                    counts
-                        .flat_map(|it| it.0.kinds().cloned().collect::<Vec<_>>())
-                        .collect()
+                "node_kinds" if let Ok(KindList(counts)) = value.parse() => {
+                    counts.kinds().cloned().collect()
                 }
                 "nodes" => Quantifier::split_kind(value).1.into_iter().collect(),
                 "node" if phrase.is_assertion && phrase.subjects().contains(&CHAIN) => {
@@ -54,18 +51,15 @@ impl Planner<'_> {
             let message = format!(
                 "{name} serves no chain, since the kind {kind} lacks the port of the chain"
             );
-            self.problem(step, message, None);
+            self.problem(step, message);
         }
     }
 
     /// Follows the kinds of the nodes.
     pub(super) fn plan_kinds(&mut self, effect: KindEffect, step: &Step) {
         let kind_of = |node: &NodeName| self.cluster.kinds.get(node).cloned().flatten();
-        let is_certain = self
-            .cluster
-            .managed
-            .iter()
-            .all(|it| self.cluster.kinds.contains_key(it));
+        let is_known = |node: &NodeName| self.cluster.kinds.contains_key(node);
+        let is_certain = self.cluster.managed.iter().all(is_known);
         let (nodes, to) = match effect {
             KindEffect::Founds(kinds) => {
                 self.plan.has_kinds = true;
@@ -92,11 +86,8 @@ impl Planner<'_> {
         let from = from.filter_map(|node| self.cluster.kinds.insert(node, Some(to.clone())));
         let from: Vec<Option<KindName>> = from.collect();
         let file = self.app_file().filter(|file| file.kind(&to).is_ok());
-        if let Some(Err(error)) = file.map(|file| file.check_upgrade(&from, &to))
-            && !self.uncertain
-        {
-            self.problem(step, error, None);
-        }
+        let wrong = file.and_then(|file| file.check_upgrade(&from, &to).err());
+        self.refuse_if_certain(step, wrong);
     }
 
     /// Refuses a word that is neither a role nor a kind.
@@ -106,14 +97,14 @@ impl Planner<'_> {
         if known().all(|known| known != role.word) {
             let (app, word) = (&file.name, role.word);
             let message = format!("the application {app} has no role or kind {word:?}");
-            self.problem(step, message, Some(suggest(word, known())));
+            self.advise(step, message, suggest(word, known()));
         }
     }
 
     pub(super) fn use_kind(&mut self, kind: &KindName, step: &Step) {
         self.cluster.uses_kinds = true;
         if let Some(Err(error)) = self.app_file().map(|file| file.kind(kind).map(drop)) {
-            return self.problem(step, error, None);
+            return self.problem(step, error);
         }
         self.cluster.chain.add_kind(kind, step);
         let app = self.step_app();

@@ -38,10 +38,7 @@ impl Lookup {
     pub(in crate::check) fn is_step(&self, text: &str) -> bool {
         let text = crate::world::split_text(text).1;
         !matches!(Definitions::get().find(text), Found::Undefined(_))
-            || self
-                .own
-                .values()
-                .any(|it| !matches!(it.find(text), Ok(None)))
+            || self.own.values().any(|it| it.has(text))
     }
 
     pub(super) fn find(&mut self, step: &Step) -> Found {

@@ -39,18 +39,15 @@ impl Planner<'_> {
             account: AccountRef::Index(account),
             home,
         };
-        if let Err(error) = self.names.wallets.add(wallet) {
-            self.problem(step, error.to_string(), None);
-        }
+        let added = self.names.wallets.add(wallet);
+        self.refuse(step, added.err());
     }
 
     /// Refuses an unknown wallet.
     pub(super) fn use_wallet(&mut self, name: &str, step: &Step) {
-        if self.uncertain || self.borrowed.is_attached() {
-            return;
-        }
-        if let Err(error) = self.names.wallets.get(name, &self.known_nodes()) {
-            self.problem(step, error.to_string(), None);
+        if !self.borrowed.is_attached() {
+            let found = self.names.wallets.get(name, &self.known_nodes());
+            self.refuse_if_certain(step, found.err());
         }
     }
 
@@ -79,13 +76,8 @@ impl Planner<'_> {
 
     /// Refuses a prefix that no earlier transaction has.
     pub(super) fn recall_prefix(&mut self, prefix: &str, step: &Step) {
-        let mut known = self
-            .names
-            .recorded
-            .get(&Recorded::Transaction)
-            .into_iter()
-            .flatten();
-        if !known.any(|name| name.starts_with(prefix)) {
+        let known = self.names.recorded.get(&Recorded::Transaction);
+        if !known.into_iter().flatten().any(|it| it.starts_with(prefix)) {
             self.recall(Recorded::Transaction, &format!("{prefix}.."), step);
         }
     }
@@ -128,7 +120,7 @@ impl Planner<'_> {
             let message =
                 format!("{{{{ {argument} }}}} could be the argument or the recorded value");
             let help = "rename the parameter of the phrase, or the recorded value";
-            self.problem(step, message, Some(help.to_owned()));
+            self.advise(step, message, help);
         }
     }
 
@@ -151,7 +143,7 @@ impl Planner<'_> {
         let help = (kind == Recorded::Value).then(|| {
             "record it in an earlier step; if you mean the braces as text, put them between {% raw %} and {% endraw %}".to_owned()
         });
-        self.problem(step, message, help);
+        self.problem_at(step.position.line, message, help);
     }
 
     fn is_recorded(&self, kind: Recorded, name: &str) -> bool {

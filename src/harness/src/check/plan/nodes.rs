@@ -7,7 +7,11 @@ use trellis_domain::{
 };
 
 use super::{Planner, names::Names};
-use crate::{check::AppFacts, phrase::NodeRef, world::ALREADY_RUNNING};
+use crate::{
+    check::AppFacts,
+    phrase::NodeRef,
+    world::{ALREADY_RUNNING, NONE_ISOLATED},
+};
 
 impl Planner<'_> {
     /// Forgets a cluster whose nodes are all down, since another one is declared.
@@ -16,7 +20,7 @@ impl Planner<'_> {
             return;
         }
         if !self.cluster.managed.is_subset(&self.cluster.down) && !self.uncertain {
-            return self.problem(step, ALREADY_RUNNING.to_owned(), None);
+            return self.problem(step, ALREADY_RUNNING);
         }
         self.plan.nodes_max = self.plan.nodes_max.max(self.cluster.managed.len());
         self.plan.nodes.append(&mut self.cluster.managed);
@@ -29,21 +33,20 @@ impl Planner<'_> {
     /// Adds a managed node.
     pub(super) fn declare(&mut self, name: NodeName, step: &Step) {
         if self.knows(&name) {
-            return self.problem(step, SourcesError::DuplicateName(name).to_string(), None);
+            return self.problem(step, SourcesError::DuplicateName(name).to_string());
         }
-        if let Some(Err(error)) = self.app_file().map(|file| file.check_node_name(&name)) {
-            self.problem(step, error, None);
-        }
+        self.check_app(|app| app.file().check_node_name(&name).err(), step);
         self.cluster.kinds.insert(name.clone(), None);
         self.cluster.managed.insert(name);
     }
 
     pub(super) fn mention(&mut self, node: &NodeRef, step: &Step) {
         if let Some(message) = self.refusal_of_aim(node).filter(|_| !self.uncertain) {
-            return self.problem(step, message, None);
+            return self.problem(step, message);
         }
         if node.is_isolated() {
-            return self.check_isolated(step);
+            let wrong = self.isolated_in.is_none().then_some(NONE_ISOLATED);
+            return self.refuse_if_certain(step, wrong);
         }
         if node.is_victim() && self.cluster.has_victim {
             return;
@@ -61,7 +64,7 @@ impl Planner<'_> {
             name: name.as_str().to_owned(),
             known: self.nameable_nodes(),
         };
-        self.problem(step, unknown.to_string(), None);
+        self.problem(step, unknown.to_string());
     }
 
     pub(super) fn operate_on_all(
@@ -73,9 +76,7 @@ impl Planner<'_> {
         self.prepare_for(operation);
         self.follow_damage(operation, None, step);
         self.require_managed(operation, step);
-        if let Some(message) = self.incapable(operation, "the managed nodes") {
-            self.problem(step, message, None);
-        }
+        self.refuse(step, self.incapable(operation, "the managed nodes"));
         for node in self.cluster.managed.clone() {
             let own = self.cluster.kinds.get(&node);
             if kind.is_none() || own.is_none_or(|it| it.as_ref() == kind) {
@@ -97,12 +98,12 @@ impl Planner<'_> {
             let refused = self.refused_for_all(operation, node);
             if let Some(message) = refused.or_else(|| self.incapable(operation, &node.to_string()))
             {
-                self.problem(step, message, self.advice_for_kept(operation));
+                self.refuse_operation(operation, message, step);
             }
             return;
         };
         if let Some(refusal) = self.refusal(operation, name) {
-            self.problem(step, refusal.to_string(), self.advice_for_kept(operation));
+            self.refuse_operation(operation, refusal.to_string(), step);
         }
         self.plan_operation(name.clone(), operation, step);
     }
@@ -150,10 +151,8 @@ impl Planner<'_> {
 
     /// The application of `name`, if that is a node of a dependency other than the current cluster.
     pub(super) fn dependency(&self, name: &NodeName) -> Option<&AppFacts> {
-        let key = self
-            .clusters_with(name)
-            .pop()
-            .filter(|it| *it != self.clusters.current)??;
+        let key = self.clusters_with(name).pop();
+        let key = key.filter(|it| *it != self.clusters.current)??;
         Some(&self.clusters.find(&key)?.facts)
     }
 
@@ -167,10 +166,8 @@ impl Planner<'_> {
     }
 
     pub(super) fn known_nodes(&self) -> Vec<NodeName> {
-        let borrowed = self
-            .borrowed
-            .names()
-            .filter(|_| self.clusters.current.is_none());
+        let is_own = self.clusters.current.is_none();
+        let borrowed = self.borrowed.nodes.keys().filter(|_| is_own);
         let known = self.cluster.managed.iter().chain(borrowed);
         known.cloned().collect()
     }

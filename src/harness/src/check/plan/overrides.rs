@@ -34,23 +34,8 @@ pub(crate) type Samples = HashMap<AppName, Vec<Sample>>;
 /// The overrides of a scenario, with their steps.
 #[derive(Default)]
 pub(crate) struct Overrides {
-    of_nodes: Vec<(Option<NodeName>, [String; 2], Step)>,
-    of_deployment: Vec<([String; 2], Step)>,
-}
-
-impl Overrides {
-    pub(super) fn add(&mut self, node: Option<NodeName>, set: [String; 2], step: &Step) {
-        self.of_nodes.push((node, set, step.clone()));
-    }
-
-    fn of_deployment(&self) -> BTreeMap<String, String> {
-        let sets = self.of_deployment.iter();
-        sets.map(|(set, _)| set.clone().into()).collect()
-    }
-
-    pub(super) fn add_to_deployment(&mut self, set: [String; 2], step: &Step) {
-        self.of_deployment.push((set, step.clone()));
-    }
+    pub(super) of_nodes: Vec<(Option<NodeName>, [String; 2], Step)>,
+    pub(super) of_deployment: Vec<([String; 2], Step)>,
 }
 
 impl Planner<'_> {
@@ -58,11 +43,12 @@ impl Planner<'_> {
     pub(super) fn check_overrides(&mut self, samples: &mut Samples) {
         let overrides = std::mem::take(&mut self.cluster.overrides);
         // An application whose program is missing may not be able to generate anything.
-        let app = self.app_facts().filter(|app| app.missing.is_empty());
-        let Some(app) = app.and_then(|app| app.registered.clone()) else {
+        let Some(app) = self.installed_app() else {
             return;
         };
-        let of_deployment = overrides.of_deployment();
+        let of_deployment = overrides.of_deployment.iter();
+        let of_deployment: BTreeMap<String, String> =
+            of_deployment.map(|(set, _)| set.clone().into()).collect();
         let of_nodes = overrides.of_nodes.iter();
         let of_nodes: BTreeMap<String, String> =
             of_nodes.map(|(_, set, _)| set.clone().into()).collect();
@@ -71,18 +57,16 @@ impl Planner<'_> {
                 continue;
             }
             if self.cluster.described.is_some() {
-                if let Some(wrong) = self.incapable(Operation::PatchConfig, "nodes of a file") {
-                    self.problem(&step, wrong, None);
-                }
+                let wrong = self.incapable(Operation::PatchConfig, "nodes of a file");
+                self.refuse(&step, wrong);
                 continue;
             }
             let value = Some(&*set[1]).filter(|it| Text::from(*it).tags().is_empty());
             let has_config = app.inner.application().config_artifact().is_some();
             match app.file().check_override(&set[0], value, has_config) {
                 Ok(false) => {}
-                Ok(true) => continue,
-                Err(wrong) => {
-                    self.problem(&step, wrong, None);
+                checked => {
+                    self.refuse(&step, checked.err());
                     continue;
                 }
             }
@@ -99,9 +83,7 @@ impl Planner<'_> {
             let wrong =
                 wrong.filter(|it| value.is_some() || !matches!(it, PatchError::BadValue { .. }));
             let wrong = wrong.map(|error| error.to_string());
-            if let Some(wrong) = wrong.or_else(|| Some(refusal()?.to_string())) {
-                self.problem(&step, wrong, None);
-            }
+            self.refuse(&step, wrong.or_else(|| Some(refusal()?.to_string())));
         }
         let Some(chain) = app.chain().filter(|_| !of_deployment.is_empty()) else {
             return;
@@ -112,9 +94,7 @@ impl Planner<'_> {
             // Some overrides are valid only together, so each is tried by itself only to find the wrong step.
             for ([path, value], step) in overrides.of_deployment {
                 let needed = with_needed_copies(&path, &value, &of_deployment);
-                if let Some(wrong) = deployment_error(chain, needed) {
-                    self.problem(&step, wrong, None);
-                }
+                self.refuse(&step, deployment_error(chain, needed));
             }
         }
     }

@@ -14,7 +14,7 @@ impl Planner<'_> {
         if self.cluster.described.is_some() {
             let message = "a fault in a Compose project cannot be limited to a port, because Trellis does not know the ports that its services use among themselves";
             let help = format!("remove `on port {port}` to disturb all ports");
-            return self.problem(step, message.to_owned(), Some(help));
+            return self.advise(step, message, help);
         }
         let Some(own) = self.step_app() else { return };
         let dependencies = own.inner.all_needed().into_iter().map(|it| it.app);
@@ -22,17 +22,13 @@ impl Planner<'_> {
         for app in dependencies.chain([&own.inner]) {
             let of_kinds = app.file.iter().flat_map(|it| it.file().port_names());
             known.extend(of_kinds.map(str::to_owned));
-            known.extend(
-                app.application()
-                    .ports()
-                    .iter()
-                    .map(|it| it.endpoint.to_string()),
-            );
+            let ports = app.application().ports();
+            known.extend(ports.iter().map(|it| it.endpoint.to_string()));
         }
         if !known.contains(port.as_str()) {
             let message = format!("{} has no port with the name {port}", own.inner.name());
             let help = suggest(port.as_str(), known.iter().map(String::as_str));
-            self.problem(step, message, Some(help));
+            self.advise(step, message, help);
         }
     }
 }

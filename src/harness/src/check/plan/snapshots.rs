@@ -54,10 +54,6 @@ enum Change {
 }
 
 impl PlannedSnapshots {
-    pub(super) fn follow(&mut self, effect: SnapshotEffect, step: &Step) {
-        self.0.push(Change::Snapshot(effect, step.position.line));
-    }
-
     pub(super) fn follow_cluster(&mut self, effect: &Effect) {
         let names = |nodes: &[ManagedNode]| nodes.iter().map(|it| it.name.clone()).collect();
         self.0.extend(match effect {
@@ -72,18 +68,18 @@ impl PlannedSnapshots {
 }
 
 impl Planner<'_> {
+    pub(super) fn follow_snapshot(&mut self, effect: SnapshotEffect, step: &Step) {
+        let change = Change::Snapshot(effect, step.position.line);
+        self.cluster.snapshots.0.push(change);
+    }
     /// Refuses snapshots that are neither taken nor stored, or that the backend cannot keep.
     pub(super) fn check_snapshots(&mut self, store: &mut SnapshotStore) {
         let changes = std::mem::take(&mut self.cluster.snapshots.0);
         let default = self.facts.apps.first().map(|app| &app.name);
+        let app = self.cluster.app.as_ref().or(default);
         let mut simulation = Simulation {
             store,
-            app: self
-                .cluster
-                .app
-                .as_ref()
-                .or(default)
-                .map_or("", |app| app.as_str()),
+            app: app.map_or("", |app| app.as_str()),
             managed: &(&self.plan.nodes | &self.cluster.managed),
             nodes: BTreeSet::new(),
             taken: BTreeSet::new(),

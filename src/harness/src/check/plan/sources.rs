@@ -19,7 +19,7 @@ use crate::{
 #[derive(Default)]
 pub(super) struct Borrowed {
     /// Nodes by name, with their origins.
-    nodes: BTreeMap<NodeName, Origin>,
+    pub(super) nodes: BTreeMap<NodeName, Origin>,
     /// The cluster that the scenario attaches to; its nodes are discovered at run time.
     attached: Option<Attached>,
     /// How many foreign nodes run.
@@ -34,7 +34,7 @@ pub(super) struct Borrowed {
 
 struct Attached {
     /// Provider and cluster, as far as they are known.
-    name: String,
+    origin: Origin,
     /// The capabilities of its provider for nodes that are opted in.
     capabilities: CapabilitySet,
 }
@@ -42,10 +42,6 @@ struct Attached {
 impl Borrowed {
     pub(super) fn has(&self, name: &NodeName) -> bool {
         self.nodes.contains_key(name)
-    }
-
-    pub(super) fn names(&self) -> impl Iterator<Item = &NodeName> {
-        self.nodes.keys()
     }
 
     /// Whether there is an attached cluster, whose node names are unknown.
@@ -64,7 +60,7 @@ impl Planner<'_> {
     pub(super) fn borrow(&mut self, rows: &[ExternalRow], step: &Step) {
         let listed_in = self.listed_in(step);
         if let Err(error) = external_nodes(rows, &self.facts.settings, &listed_in) {
-            self.problem(step, format!("malformed step: {error}"), None);
+            self.problem(step, format!("malformed step: {error}"));
         }
         // Several rows may be endpoints of one node.
         let names: BTreeSet<&NodeName> = rows.iter().map(ExternalRow::name).collect();
@@ -76,7 +72,7 @@ impl Planner<'_> {
 
     pub(super) fn add_borrowed(&mut self, name: NodeName, origin: Origin, step: &Step) {
         if self.knows(&name) {
-            self.problem(step, SourcesError::DuplicateName(name).to_string(), None);
+            self.problem(step, SourcesError::DuplicateName(name).to_string());
         } else {
             self.borrowed.nodes.insert(name, origin);
         }
@@ -92,17 +88,17 @@ impl Planner<'_> {
             }
             Err(error) => {
                 self.uncertain = true;
-                self.problem(step, error, None);
+                self.problem(step, error);
             }
         }
     }
 
     fn attach_through(&mut self, provider: &str, name: String, step: &Step) {
         if self.borrowed.is_attached() {
-            return self.problem(step, TWO_CLUSTERS.to_owned(), None);
+            return self.problem(step, TWO_CLUSTERS);
         }
         if !self.cluster.managed.is_empty() {
-            return self.problem(step, MANAGED_AND_ATTACHED.to_owned(), None);
+            return self.problem(step, MANAGED_AND_ATTACHED);
         }
         let mut providers = self.facts.attach.iter();
         let capabilities = providers.find(|(name, _)| *name == provider);
@@ -110,10 +106,10 @@ impl Planner<'_> {
             let known: Vec<&str> = self.facts.attach.iter().map(|(name, _)| *name).collect();
             let message = format!("unknown attach provider {provider:?}");
             let help = format!("known attach providers: {}", known.join(", "));
-            return self.problem(step, message, Some(help));
+            return self.advise(step, message, help);
         };
         self.borrowed.attached = Some(Attached {
-            name,
+            origin: Origin::Attached { cluster: name },
             capabilities: *capabilities,
         });
     }
@@ -143,10 +139,10 @@ impl Planner<'_> {
     /// Checks that the cluster may have managed nodes.
     pub(super) fn begin(&mut self, step: &Step) {
         if self.borrowed.is_attached() {
-            self.problem(step, MANAGED_AND_ATTACHED.to_owned(), None);
+            self.problem(step, MANAGED_AND_ATTACHED);
         } else if self.borrowed.is_booted {
             let message = "managed nodes cannot join a cluster of only borrowed nodes; start one before `the nodes are ready`";
-            self.problem(step, message.to_owned(), None);
+            self.problem(step, message);
         }
     }
 
@@ -154,11 +150,11 @@ impl Planner<'_> {
     pub(super) fn boot_borrowed(&mut self, step: &Step) {
         if !self.cluster.managed.is_empty() {
             let message = "the cluster is already running; wait for its nodes with `all nodes are ready within 10 seconds`";
-            self.problem(step, message.to_owned(), None);
+            self.problem(step, message);
         } else if self.borrowed.nodes.is_empty() && !self.borrowed.is_attached() {
             let message = SourcesError::NoExternalNodes.to_string();
             let help = "list them with `external nodes:`, attach with `the attached cluster \"..\"`, or start some with `a cluster of 3 nodes`";
-            self.problem(step, message, Some(help.to_owned()));
+            self.advise(step, message, help);
         }
         self.borrowed.is_booted = true;
     }
@@ -208,10 +204,7 @@ impl Planner<'_> {
         if !opted_in.unwrap_or_default().contains(needs) {
             let origins = match (origin, attached) {
                 (Some(origin), _) => origin.to_string(),
-                (None, Some(attached)) => Origin::Attached {
-                    cluster: attached.name.clone(),
-                }
-                .to_string(),
+                (None, Some(attached)) => attached.origin.to_string(),
                 (None, None) => "not managed".to_owned(),
             };
             return Some(Refusal::Borrowed {
@@ -266,7 +259,7 @@ impl Planner<'_> {
             let message = format!(
                 "cannot {operation} the managed nodes: the scenario has only borrowed nodes"
             );
-            self.problem(step, message, self.advice_for_kept(operation));
+            self.refuse_operation(operation, message, step);
         }
     }
 }

@@ -32,9 +32,7 @@ impl Planner<'_> {
         lacking: impl FnOnce(&SuiteApp) -> Option<String>,
         step: &Step,
     ) {
-        if let Some(message) = self.step_app().and_then(lacking) {
-            self.problem(step, message, None);
-        }
+        self.refuse(step, self.step_app().and_then(lacking));
     }
 
     /// Refuses a value or a request that the application does not have.
@@ -83,30 +81,22 @@ impl Planner<'_> {
         let supporting = self.facts.apps.iter();
         let supporting = supporting.filter(|app| app.subjects.contains(&subject));
         let names: Vec<&str> = supporting.map(|app| app.name.as_str()).collect();
-        let help = match names[..] {
-            [] => "no application of this suite supports them".to_owned(),
-            _ => format!(
-                "choose another one with `the application is \"..\"`; these support them: {}",
-                names.join(", ")
-            ),
-        };
-        let has_file = app
-            .registered
-            .as_ref()
-            .is_some_and(|app| app.inner.file.is_some());
+        let has_file = self.step_app().is_some_and(|app| app.inner.file.is_some());
         let mut needed = self.clusters.needed.iter();
-        let other = needed.find(|it| it.facts.subjects.contains(&subject));
-        let help = if let Some(other) = other {
-            format!(
-                "if you mean the dependency, begin the step with `in {},`",
-                other.nodes.cluster
-            )
+        let help = if let Some(other) = needed.find(|it| it.facts.subjects.contains(&subject)) {
+            let name = &other.nodes.cluster;
+            format!("if you mean the dependency, begin the step with `in {name},`")
         } else if has_file && subject == KEY_VALUE {
             "add `roles.leader` or a [client] table to its file".to_owned()
+        } else if names.is_empty() {
+            "no application of this suite supports them".to_owned()
         } else {
-            help
+            let names = names.join(", ");
+            format!(
+                "choose another one with `the application is \"..\"`; these support them: {names}"
+            )
         };
-        self.problem(step, message, Some(help));
+        self.advise(step, message, help);
     }
 
     /// The application that the current step uses.
@@ -114,32 +104,25 @@ impl Planner<'_> {
         self.app_facts()?.registered.as_ref()
     }
 
+    /// The application of the step, unless one of its programs is missing.
+    pub(super) fn installed_app(&self) -> Option<SuiteApp> {
+        let app = self.app_facts().filter(|app| app.missing.is_empty());
+        app?.registered.clone()
+    }
+
     /// The application of the current cluster, if the suite has it.
     pub(super) fn app_facts(&self) -> Option<&AppFacts> {
         if let Some(needed) = self.clusters.dependency() {
             return Some(&needed.facts);
         }
-        let mut apps = self.facts.apps.iter();
-        let described = self
-            .cluster
-            .described
-            .as_ref()
-            .map(|described| &described.app);
-        match self.cluster.app.as_ref().or(described) {
-            Some(wanted) => apps.find(|app| app.name == *wanted),
-            None => apps
-                .next()
-                .filter(|app| {
-                    self.facts
-                        .cluster_files
-                        .iter()
-                        .all(|it| *it.application().name() != app.name)
-                })
-                .filter(|app| {
-                    !app.registered
-                        .as_ref()
-                        .is_some_and(|app| app.must_be_named || app.ambiguity().is_some())
-                }),
+        let described = self.cluster.described.as_ref().map(|it| &it.app);
+        if let Some(wanted) = self.cluster.app.as_ref().or(described) {
+            return self.facts.apps.iter().find(|app| app.name == *wanted);
         }
+        let first = self.facts.apps.first()?;
+        let needs_name = |app: &SuiteApp| app.must_be_named || app.ambiguity().is_some();
+        let is_default =
+            !self.facts.needs_file(first) && !first.registered.as_ref().is_some_and(needs_name);
+        is_default.then_some(first)
     }
 }
