@@ -38,11 +38,13 @@ use std::{
     collections::BTreeMap,
     fmt, io,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
+use serde::Serialize;
 use trellis_bootstrap::RunLedger;
+use trellis_report::Fact;
 use trellis_runtime::Journal;
 use trellis_sessions::{
     Needs, StepError, StepResult, Waiter,
@@ -58,7 +60,7 @@ pub(crate) use apps::SuiteApps;
 pub(crate) use boot::{ALREADY_RUNNING, started_by_needs};
 pub use declared::Declared;
 pub use definitions::{Definition, Definitions, Found};
-pub(crate) use dispatch::{begin_step, only_starts};
+pub(crate) use dispatch::{begin_step, only_starts, with_keyword};
 pub use draft::Draft;
 pub(crate) use draft::{MANAGED_AND_ATTACHED, TWO_CLUSTERS};
 pub(crate) use expansion::{Expansion, InnerStep};
@@ -75,7 +77,7 @@ pub(crate) use scenario::{ScenarioKey, retain_scenarios};
 pub(crate) use serial::{SERIAL, SerialLock};
 pub use shipped::Shipped;
 pub(crate) use suite::{
-    PlannedDependency, PlannedSecret, ScenarioPlan, StepKey, Suite, attach_spec,
+    PlannedDependency, PlannedSecret, Plans, ScenarioPlan, StepKey, Suite, attach_spec,
 };
 pub use verdict::{Passed, Verdict};
 pub(crate) use window::Windows;
@@ -177,12 +179,8 @@ impl TrellisWorld {
     /// # Errors
     /// A state folder that cannot be written.
     pub fn foreign(&self, folder: PathBuf) -> StepResult<Self> {
-        let run = format!(
-            "theirs-{}-{}",
-            self.attempt.ledger.run(),
-            self.next_number()
-        )
-        .parse()?;
+        let own = self.attempt.ledger.run();
+        let run = format!("theirs-{own}-{}", self.next_number()).parse()?;
         let ledger = Arc::new(self.attempt.ledger.open_sibling(run)?);
         let mut world = Self::with(Arc::clone(&self.suite), ledger, folder);
         world.attempt.title = format!("foreign nodes of {}", self.attempt.title);
@@ -192,14 +190,14 @@ impl TrellisWorld {
         Ok(world)
     }
 
-    /// Waits until the scenario may run: alone if it is serial, concurrently otherwise.
+    /// Waits until the scenario may run, alone if it is serial, and until the node budget has room for it.
     ///
     /// # Errors
     /// An interruption.
     pub(crate) async fn await_turn(&mut self, is_serial: bool) -> StepResult {
-        let lock = self.suite.serial.clone();
-        self.attempt.serial = Some(self.interruptible(lock.acquire(is_serial)).await?);
-        Ok(())
+        let turn = self.suite.serial.acquire(is_serial);
+        self.attempt.serial = Some(self.interruptible(turn).await?);
+        self.take_budget(0).await
     }
 
     /// The cluster that the scenario describes, before it runs.
@@ -262,7 +260,20 @@ impl TrellisWorld {
     #[doc(hidden)]
     pub fn report(&self, text: &str) {
         self.attempt.progress.note(text);
+        self.note(text);
+    }
+
+    /// Writes `text` to the journal, without showing it.
+    #[doc(hidden)]
+    pub fn note(&self, text: impl Into<String>) {
         self.attempt.journal.note(text);
+    }
+
+    /// Records a fact about the whole attempt in the event log.
+    #[doc(hidden)]
+    pub fn observe(&self, kind: &str, value: impl Serialize) {
+        let fact = Fact::new(kind, None, value);
+        self.attempt.journal.observe(|| vec![fact]);
     }
 
     /// Says on the screen and in the report that `part` of a step changes nothing.
@@ -292,7 +303,7 @@ impl TrellisWorld {
 
     /// A number that is unique in this run.
     pub fn next_number(&self) -> u64 {
-        self.suite.next_number()
+        self.suite.clusters.fetch_add(1, Ordering::Relaxed) + 1
     }
 
     /// Adds state of steps for the whole scenario.
@@ -364,12 +375,10 @@ impl TrellisWorld {
 
     #[doc(hidden)]
     pub fn waiter(&self) -> Waiter {
-        match self.cluster().ok() {
-            Some(cluster) => Waiter::of(cluster),
-            None => Waiter::new(
-                Arc::clone(&self.attempt.progress),
-                self.suite.cancel.clone(),
-            ),
+        let progress = &self.attempt.progress;
+        match self.cluster() {
+            Ok(cluster) => Waiter::of(cluster),
+            Err(_) => Waiter::new(Arc::clone(progress), self.suite.cancel.clone()),
         }
     }
 

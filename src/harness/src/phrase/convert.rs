@@ -17,7 +17,7 @@ pub(crate) fn converted(name: &Path, pickles: &[Pickle<'_>]) -> Option<Feature> 
         keyword: written.keyword.to_owned(),
         name: written.name.clone(),
         description: described(&written.description),
-        background: background(written.background.as_ref(), Written::Unknown),
+        background: background(written.background.as_ref(), None),
         scenarios: Vec::new(),
         rules: Vec::new(),
         tags: tags(&written.tags),
@@ -39,10 +39,7 @@ pub(crate) fn converted(name: &Path, pickles: &[Pickle<'_>]) -> Option<Feature> 
                 keyword: rule.keyword.to_owned(),
                 name: rule.name.clone(),
                 description: described(&rule.description),
-                background: background(
-                    rule.background.as_ref(),
-                    before.unwrap_or(Written::Unknown),
-                ),
+                background: background(rule.background.as_ref(), before),
                 scenarios: Vec::new(),
                 tags: tags(&rule.tags),
                 span: Span::default(),
@@ -58,8 +55,9 @@ pub(crate) fn converted(name: &Path, pickles: &[Pickle<'_>]) -> Option<Feature> 
 
 fn background(
     written: Option<&trellis_gherkin::Background>,
-    before: Written,
+    before: Option<Written>,
 ) -> Option<Background> {
+    let before = before.unwrap_or(Written::Unknown);
     written.map(|written| Background {
         keyword: written.keyword.to_owned(),
         name: written.name.clone(),

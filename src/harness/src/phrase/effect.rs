@@ -10,7 +10,7 @@ use cucumber::gherkin::Step;
 use trellis_domain::{AppName, Capability, EndpointName, ManagedNode, NodeName, Operation};
 use trellis_sessions::{Program, StepError, StepResult};
 
-use super::{ExternalRow, NodeRef, RandomFaults, Reads, ValueText};
+use super::{ExternalRow, NodeRef, RandomFaults, Reads, ValueText, parsed};
 
 pub use details::{
     Absence, ChainEffect, ChainOption, EffectClaim, KindEffect, Rise, SnapshotEffect,
@@ -226,17 +226,24 @@ impl fmt::Display for Recorded {
     }
 }
 
+impl Effect {
+    /// The operation that it does to one node or to several.
+    pub(crate) fn operation(&self) -> Option<Operation> {
+        match self {
+            Self::Does(it, _) | Self::DoesToAll(it) | Self::DoesToKind(it, _) => Some(*it),
+            _ => None,
+        }
+    }
+}
+
 impl StepArguments<'_> {
     /// The parameter at `position` as a `T`.
     pub fn get<T: std::str::FromStr<Err: std::fmt::Display>>(
         &self,
         position: usize,
     ) -> Result<T, String> {
-        let value = self
-            .values
-            .get(position)
-            .ok_or("the step lacks a parameter")?;
-        value.parse().map_err(|error| format!("{error}"))
+        let value = self.values.get(position);
+        parsed(value.ok_or("the step lacks a parameter")?)
     }
 
     /// The same for the function of a step. The check has refused a malformed argument, unless `world.run` passes it.

@@ -77,21 +77,12 @@ pub(crate) struct Decompiler(Vec<(String, String)>);
 
 impl Decompiler {
     pub(crate) fn new() -> Self {
-        let custom = parameters();
-        let names = custom
-            .keys()
-            .copied()
-            .chain(["string", "int", "float", "word"]);
+        let custom = parameters().into_keys();
+        let names = custom.chain(["string", "int", "float", "word"]);
         let parts = names.filter_map(|name| {
             let expression = format!("{{{name}}}");
             let regex = without_group_numbers(compile(&expression)?.as_str());
-            Some((
-                regex
-                    .trim_start_matches('^')
-                    .trim_end_matches('$')
-                    .to_owned(),
-                expression,
-            ))
+            Some((unanchored(&regex).to_owned(), expression))
         });
         let mut parts: Vec<_> = parts.collect();
         // A longer pattern may contain a shorter one.
@@ -110,10 +101,12 @@ impl Decompiler {
         let text = choice.replace_all(&text, |found: &regex::Captures<'_>| {
             found[1].replace('|', "/")
         });
-        text.trim_start_matches('^')
-            .trim_end_matches('$')
-            .replace('\\', "")
+        unanchored(&text).replace('\\', "")
     }
+}
+
+fn unanchored(regex: &str) -> &str {
+    regex.trim_start_matches('^').trim_end_matches('$')
 }
 
 /// Group names contain the position of their parameter, which must not affect comparisons.

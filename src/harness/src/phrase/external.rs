@@ -2,11 +2,13 @@
 //!
 //! A feature never holds a credential: `env(NAME)` in a cell reads an environment variable, and a table of names alone takes everything else from `trellis.toml`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use trellis_domain::{Credential, Endpoint, ExternalNode, NodeName};
 use trellis_sessions::StepError;
 use trellis_settings::{Cell, Settings};
+
+use super::parsed;
 
 /// The only required column.
 const NODE: &str = "node";
@@ -47,10 +49,7 @@ pub fn external_rows(table: &[Vec<String>]) -> Result<Vec<ExternalRow>, String> 
     };
     let columns: Option<Vec<&'static str>> = heading.iter().map(known).collect();
     let columns = columns.filter(|columns| {
-        let mut sorted = columns.clone();
-        sorted.sort_unstable();
-        sorted.dedup();
-        sorted.len() == columns.len() && columns.contains(&NODE)
+        BTreeSet::from_iter(columns).len() == columns.len() && columns.contains(&NODE)
     });
     let Some(columns) = columns else {
         let found = heading.join(", ");
@@ -70,8 +69,10 @@ fn external_row(columns: &[&'static str], row: &[String]) -> Result<ExternalRow,
         .filter(|(_, cell)| !cell.is_empty())
         .collect();
     let name = cells.remove(NODE).unwrap_or_default();
-    let name = name.parse().map_err(|error| format!("{error}"))?;
-    Ok(ExternalRow { name, cells })
+    Ok(ExternalRow {
+        name: parsed(&name)?,
+        cells,
+    })
 }
 
 /// The nodes of a table's rows, which are listed in `listed_in`. Several rows may be endpoints of one node.
@@ -133,8 +134,7 @@ impl ExternalRow {
 
     fn endpoint(&self, settings: &Settings) -> Result<Endpoint, String> {
         let name = self.cells.get("endpoint").map(String::as_str);
-        let name = name.unwrap_or(DEFAULT_ENDPOINT).parse();
-        let name = name.map_err(|error| format!("{error}"))?;
+        let name = parsed(name.unwrap_or(DEFAULT_ENDPOINT))?;
         let url = self.cell("url", settings)?;
         let url = url.ok_or("it has no url; add one, or only its name if trellis.toml lists it")?;
         let address = settings
@@ -152,12 +152,14 @@ impl ExternalRow {
     }
 
     fn credential(&self, settings: &Settings) -> Result<Option<Credential>, String> {
+        let secret = |column| {
+            let secret = self
+                .cell(column, settings)?
+                .map(|it| it.into_secret(column));
+            secret.transpose().map_err(|error| error.to_string())
+        };
         let user = self.cell("user", settings)?;
-        match (
-            user,
-            self.secret("password", settings)?,
-            self.secret("token", settings)?,
-        ) {
+        match (user, secret("password")?, secret("token")?) {
             (None, None, None) => Ok(None),
             (None, None, Some(token)) => Ok(Some(Credential::Bearer(token))),
             (Some(user), Some(password), None) => Ok(Some(Credential::Basic {
@@ -168,22 +170,9 @@ impl ExternalRow {
         }
     }
 
-    fn secret(
-        &self,
-        column: &'static str,
-        settings: &Settings,
-    ) -> Result<Option<trellis_domain::Secret>, String> {
-        let cell = self.cell(column, settings)?;
-        cell.map(|cell| cell.into_secret(column))
-            .transpose()
-            .map_err(|error| error.to_string())
-    }
-
     fn cell(&self, column: &'static str, settings: &Settings) -> Result<Option<Cell>, String> {
-        let cell = self.cells.get(column);
-        cell.map(|cell| settings.cell(cell))
-            .transpose()
-            .map_err(|error| error.to_string())
+        let cell = self.cells.get(column).map(|cell| settings.cell(cell));
+        cell.transpose().map_err(|error| error.to_string())
     }
 }
 

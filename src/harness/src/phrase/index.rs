@@ -203,12 +203,8 @@ impl<'a> Index<'a> {
                 && strsim::osa_distance(known, &word) == 1
                 && strsim::hamming(known, &word) != Ok(1)
         };
-        self.weights
-            .keys()
-            .filter(is_slip)
-            .min()
-            .cloned()
-            .unwrap_or(word)
+        let meant = self.weights.keys().filter(is_slip).min();
+        meant.cloned().unwrap_or(word)
     }
 }
 
@@ -260,45 +256,42 @@ impl<'a> Entry<'a> {
 
 /// `text` with nodes, counts and durations as steps write them.
 fn with_arguments(text: &str) -> String {
-    static FORMS: LazyLock<[(Regex, &str); 3]> = LazyLock::new(|| {
-        [
-            (
-                r#"(?:(?:node|server|replica|peer) ?-?\d+\b|node "[^"]*"|n\d\b)(?:'s)?"#,
-                "NODE_1",
-            ),
-            (r"(?:\d+|three|four|five)[ -]node\b", "3 nodes"),
-            (
-                r"\d+ ?(?:ms|s|secs?|min|milliseconds?|hours?)\b",
-                "1 second",
-            ),
-        ]
-        .map(|(form, own)| {
-            (
-                Regex::new(&format!(r"(?i)\b{form}")).expect("the pattern is valid"),
-                own,
-            )
-        })
-    });
-    FORMS.iter().fold(text.to_owned(), |text, (form, own)| {
-        form.replace_all(&text, *own).into_owned()
-    })
+    const FORMS: &[(&str, &str)] = &[
+        (
+            r#"(?:(?:node|server|replica|peer) ?-?\d+\b|node "[^"]*"|n\d\b)(?:'s)?"#,
+            "NODE_1",
+        ),
+        (r"(?:\d+|three|four|five)[ -]node\b", "3 nodes"),
+        (
+            r"\d+ ?(?:ms|s|secs?|min|milliseconds?|hours?)\b",
+            "1 second",
+        ),
+    ];
+    static RULES: LazyLock<Rules> = LazyLock::new(|| Rules::of(FORMS, |it| format!(r"(?i)\b{it}")));
+    RULES.apply(text)
 }
 
 fn with_terms(text: &str) -> String {
-    static PATTERNS: LazyLock<Vec<Regex>> = LazyLock::new(|| {
-        TERMS
-            .iter()
-            .map(|(it, _)| {
-                Regex::new(&format!(r"(?i-u)\b(?:{it})\b")).expect("the pattern is valid")
-            })
-            .collect()
-    });
-    PATTERNS
-        .iter()
-        .zip(TERMS)
-        .fold(text.to_owned(), |text, (pattern, (_, term))| {
-            pattern.replace_all(&text, *term).into_owned()
+    static RULES: LazyLock<Rules> =
+        LazyLock::new(|| Rules::of(TERMS, |it| format!(r"(?i-u)\b(?:{it})\b")));
+    RULES.apply(text)
+}
+
+/// Patterns with their replacements, which apply in this order.
+struct Rules(Vec<(Regex, &'static str)>);
+
+impl Rules {
+    fn of(table: &[(&str, &'static str)], pattern: fn(&str) -> String) -> Self {
+        let compile = |form| Regex::new(&pattern(form)).expect("the pattern is valid");
+        let rules = table.iter().map(|(form, own)| (compile(form), *own));
+        Self(rules.collect())
+    }
+
+    fn apply(&self, text: &str) -> String {
+        self.0.iter().fold(text.to_owned(), |text, (form, own)| {
+            form.replace_all(&text, *own).into_owned()
         })
+    }
 }
 
 /// The stems of the words of `text`. A parameter is one word, and so are those of a kind.

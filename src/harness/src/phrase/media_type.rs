@@ -13,13 +13,11 @@ pub(super) fn span_for(media_type: Option<&str>) -> Span {
         return Span::default();
     };
     let mut known = KNOWN.lock();
-    let index = known
-        .iter()
-        .position(|it| it == media_type)
-        .unwrap_or_else(|| {
-            known.push(media_type.to_owned());
-            known.len() - 1
-        });
+    let index = known.iter().position(|it| it == media_type);
+    let index = index.unwrap_or_else(|| {
+        known.push(media_type.to_owned());
+        known.len() - 1
+    });
     Span {
         start: index + 1,
         end: index + 1,

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use cucumber::gherkin::Step;
+use readable::joined;
 use rough_proxy::{Outage, Roughness};
 use trellis_domain::NodeName;
 
@@ -97,13 +98,10 @@ fn named(cell: &str, count: usize) -> Result<Vec<NodeName>, String> {
     match all.iter().find(|name| name.as_str() == cell) {
         Some(name) => Ok(vec![name.clone()]),
         None if cell == ALL => Ok(all),
-        None => {
-            let known: Vec<&str> = all.iter().map(NodeName::as_str).collect();
-            let known = known.join(", ");
-            Err(format!(
-                "unknown peer {cell:?}; expected {ALL} or one of: {known}"
-            ))
-        }
+        None => Err(format!(
+            "unknown peer {cell:?}; expected {ALL} or one of: {}",
+            joined(&all, ", ")
+        )),
     }
 }
 

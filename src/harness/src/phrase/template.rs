@@ -99,9 +99,7 @@ fn check_can_occur(text: &Text) -> Result<(), String> {
         ));
     }
     let text = text.as_str();
-    let variable = text
-        .strip_prefix("env(")
-        .and_then(|it| it.strip_suffix(')'));
+    let variable = text.strip_circumfix("env(", ')');
     if let Some(name) = variable.filter(|name| std::env::var_os(name).is_some()) {
         return Err(format!(
             "{text} reads the variable only in a table or as an argument of your own phrase, so the step would pass; write `I run \"printenv {name}\" on NODE_1` and `I record / of the answer as secret \"value\"`, and use {{{{ value }}}} here"

@@ -16,11 +16,7 @@ impl Harness {
         let Some(name) = options.against.clone().filter(|_| !options.list) else {
             return Ok(());
         };
-        let providers: Vec<_> = self
-            .attach
-            .iter()
-            .flat_map(|make| make(&options.run))
-            .collect();
+        let providers = self.providers(options);
         let known: Vec<&str> = providers.iter().map(|it| it.name()).collect();
         let unusable = || {
             HarnessError::Against(format!(
@@ -43,11 +39,10 @@ impl Harness {
         if options.allow_changes && layout.lender().is_none() {
             return Err(unusable());
         }
-        let may_change = options.allow_changes;
         self.against = Some(Against {
             name,
             layout,
-            may_change,
+            may_change: options.allow_changes,
         });
         Ok(())
     }

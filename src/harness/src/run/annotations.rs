@@ -92,12 +92,8 @@ fn in_workspace(file: &str) -> String {
     let relative = || {
         let workspace = Path::new(&env::var_os("GITHUB_WORKSPACE")?).canonicalize();
         let file = Path::new(file).canonicalize().ok()?;
-        Some(
-            file.strip_prefix(workspace.ok()?)
-                .ok()?
-                .display()
-                .to_string(),
-        )
+        let relative = file.strip_prefix(workspace.ok()?).ok()?;
+        Some(relative.display().to_string())
     };
     relative().unwrap_or_else(|| file.to_owned())
 }

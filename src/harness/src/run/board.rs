@@ -4,7 +4,7 @@
 
 use std::{
     collections::VecDeque,
-    fmt, mem,
+    iter, mem,
     time::{Duration, Instant},
 };
 
@@ -197,7 +197,7 @@ impl Board {
             Some(times) => (runnable * times, state.attempts),
             None => (runnable, (runnable - totals.not_run, totals.failed)),
         };
-        let (time, running) = (Seconds(now, state.began), state.running.len());
+        let (time, running) = (seconds(now - state.began), state.running.len());
         let queued = match state.queued {
             0 => String::new(),
             queued => format!(", {queued} queued"),
@@ -245,11 +245,7 @@ impl Entry {
             return;
         }
         // A scenario outside of a rule repeats its feature, or it would seem to belong to the rule above.
-        let same = self
-            .headings
-            .iter()
-            .zip(&*above)
-            .take_while(|(a, b)| a == b);
+        let same = iter::zip(&self.headings, &*above).take_while(|(a, b)| a == b);
         let same = if self.headings.len() < above.len() {
             0
         } else {
@@ -270,18 +266,14 @@ impl Entry {
         let scenario = &self.key.scenario;
         let file = scenario.feature.file_name().unwrap_or_default().display();
         let activity = wait.map_or(&self.step, |wait| &wait.status);
-        let time = Seconds(now, self.began);
+        let time = seconds(now - self.began);
         readable::line(&format!("{time}   {file}:{}  {activity}", scenario.line))
     }
 }
 
-/// The time from the second instant to the first, in a column.
-struct Seconds(Instant, Instant);
-
-impl fmt::Display for Seconds {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "[{:>4}s]", self.0.duration_since(self.1).as_secs())
-    }
+/// A time in a column.
+fn seconds(time: Duration) -> String {
+    format!("[{:>4}s]", time.as_secs())
 }
 
 #[cfg(test)]

@@ -20,14 +20,14 @@ use readable::{
     masked_own, quoted,
 };
 use regex::{Regex, regex};
+use serde_json::json;
 use trellis_report::{Fact, FailureReport};
 use trellis_sessions::{TRIAL_COPY, TRIAL_FILE, Trial};
-use trellis_settings::Dialect;
 
 pub(super) use self::circumstances::Circumstances;
 use self::{files::Project, paths::LocalPaths};
 use super::options::HarnessOptions;
-use crate::world::{ScenarioKey, ScenarioPlan, SuiteApp, TrellisWorld};
+use crate::world::{PlannedSecret, ScenarioKey, ScenarioPlan, SuiteApp, TrellisWorld};
 
 const COMMAND: &str = "trellis test";
 const POWER_LOSSES: &str = "## Crashes\n\nPower losses are simulated: the node is killed, and its writes that no sync had made durable are undone, as far as Linux may lose them.";
@@ -77,14 +77,9 @@ pub(super) struct Bundle {
 
 impl Bundler {
     pub(super) fn new(own_command: &str, base: PathBuf, options: &HarnessOptions) -> Self {
+        let on = options.run.on.as_deref().map(quoted);
         let mut command = COMMAND.to_owned();
-        command.extend(
-            options
-                .run
-                .on
-                .iter()
-                .map(|it| format!(" --on {}", quoted(it))),
-        );
+        command.extend(on.map(|it| format!(" --on {it}")));
         command.extend((options.run.build_images == Some(true)).then_some(" --build-images"));
         Self {
             command,
@@ -112,21 +107,11 @@ impl Bundler {
         let mut versions = versions::of(&command_lines, self.is_local, &self.checksums).await;
         versions.splice(..0, circumstances.releases.clone());
         versions.insert(0, format!("application: {}", app.description()));
-        world.attempt.journal.observe_timed(|| {
-            vec![Fact::new(
-                "tested",
-                None,
-                serde_json::json!({ "versions": versions }),
-            )]
-        });
-        let begun = world.attempt.steps.begun;
-        let lacks_secret = !has_passed_steps
-            && world
-                .attempt
-                .plan
-                .secrets
-                .iter()
-                .any(|it| it.steps.end >= begun);
+        let tested = || vec![Fact::new("tested", None, json!({ "versions": versions }))];
+        world.journal().observe_timed(tested);
+        let is_unrecorded = |it: &PlannedSecret| it.steps.end >= world.attempt.steps.begun;
+        let lacks_secret =
+            !has_passed_steps && world.attempt.plan.secrets.iter().any(is_unrecorded);
         let target = folder.clone();
         let feature = self.base.join(&scenario.feature);
         let sources = app.sources().to_vec();
@@ -139,55 +124,30 @@ impl Bundler {
         let schedules = (1..=world.attempt.steps.random).filter_map(|number| {
             fs::read_to_string(folder.join(format!("faults-{number}.txt"))).ok()
         });
-        Some(project.await.map_err(io::Error::other).flatten().and_then(
-            |(mut project, circumstances)| {
-                // The settings may have credentials, and their paths lead out of the folder.
-                let settings = &world.suite.settings;
-                let dialect = if settings.dialect() == Dialect::LogosQa {
-                    "chain.dialect = \"logos-qa\"\n"
-                } else {
-                    ""
-                };
-                fs::write(folder.join(&project.current).join("trellis.toml"), dialect)?;
-                project.left_out.extend(settings.file().map(|_| {
-                    "trellis.toml: its nodes and clusters may have credentials".to_owned()
-                }));
-                let chosen = project
-                    .given
-                    .get(1)
-                    .map_or(app.name().to_string(), |it| it.display().to_string());
-                let place = format!("{}:{}", project.given[0].display(), scenario.line);
-                let change = project
-                    .current
-                    .to_str()
-                    .filter(|it| !it.is_empty())
-                    .map(|it| format!("cd {} && ", quoted(it)));
-                Ok(Bundle {
-                    application: app.description(),
-                    name: app.name().to_string(),
-                    circumstances,
-                    schedules: schedules.collect(),
-                    command: format!(
-                        "{}{} --app {} --seed {} {}",
-                        change.unwrap_or_default(),
-                        self.command,
-                        quoted(&chosen),
-                        world.seed(),
-                        quoted(&place)
-                    ),
-                    is_of_crate: self.is_of_crate,
-                    versions,
-                    command_lines,
-                    shown: project
-                        .given
-                        .iter()
-                        .map(|it| project.current.join(it))
-                        .collect(),
-                    others: project.others,
-                    left_out: project.left_out,
-                })
-            },
-        ))
+        let copied = project.await.map_err(io::Error::other).flatten();
+        Some(copied.and_then(|(mut project, circumstances)| {
+            project.replace_settings(&world.suite.settings, folder)?;
+            let chosen = project.given.get(1).map(|it| it.display().to_string());
+            let chosen = quoted(&chosen.unwrap_or(app.name().to_string()));
+            let place = quoted(&format!("{}:{}", project.given[0].display(), scenario.line));
+            let current = project.current.to_str().filter(|it| !it.is_empty());
+            let change = current.map_or_default(|it| format!("cd {} && ", quoted(it)));
+            let (command, seed) = (&self.command, world.seed());
+            let shown = project.given.iter().map(|it| project.current.join(it));
+            Ok(Bundle {
+                application: app.description(),
+                name: app.name().to_string(),
+                circumstances,
+                schedules: schedules.collect(),
+                command: format!("{change}{command} --app {chosen} --seed {seed} {place}"),
+                is_of_crate: self.is_of_crate,
+                versions,
+                command_lines,
+                shown: shown.collect(),
+                others: project.others,
+                left_out: project.left_out,
+            })
+        }))
     }
 }
 
@@ -195,34 +155,24 @@ impl Bundle {
     pub(super) fn write_report(&self, report: &FailureReport) -> io::Result<()> {
         let step = report.step.as_ref().map(|it| format!("{}\n\n", it.text));
         let paths = LocalPaths::new(&report.bundle);
-        let mut text = format!(
-            "# {}\n",
-            code(&paths.shortened(&self.title(report, &paths)))
-        );
+        let title = code(&paths.shortened(&self.title(report, &paths)));
+        let mut text = format!("# {title}\n");
         let mut section = |title: &str, language: &str, content: &str| {
             if !content.is_empty() {
                 let _ = write!(text, "\n{title}\n\n{}", block(language, content));
             }
         };
-        section(
-            &format!(
-                "The scenario {} failed:",
-                code(&paths.shortened(&TRIAL_PATH.replace(&report.title, TRIAL_COPY)))
-            ),
-            "text",
-            &paths.shortened(&(step.unwrap_or_default() + &report.error)),
-        );
+        let scenario = code(&paths.shortened(&TRIAL_PATH.replace(&report.title, TRIAL_COPY)));
+        let error = paths.shortened(&(step.unwrap_or_default() + &report.error));
+        section(&format!("The scenario {scenario} failed:"), "text", &error);
         let logged = report.log_lines.iter().filter(|it| {
             // The two may have cut a long line in different places.
             let beginning = &it.text[..it.text.floor_char_boundary(100)];
             !report.error.contains(beginning)
         });
         let logged = logged.map(|it| format!("{}: {}", it.node, it.text));
-        section(
-            "From the logs of the nodes:",
-            "text",
-            &paths.shortened(&joined(logged, "\n")),
-        );
+        let logged = paths.shortened(&joined(logged, "\n"));
+        section("From the logs of the nodes:", "text", &logged);
         let crashes = self.circumstances.describe_crashes(&report.bundle);
         let has_power_loss = crashes.lines().any(|it| it.starts_with("power loss"));
         let title = if has_power_loss {
@@ -231,22 +181,15 @@ impl Bundle {
             "## Crashes"
         };
         section(title, "text", &paths.shortened(&crashes));
-        let calls = self
-            .circumstances
-            .crashes
-            .last()
-            .map(|it| it.calls.as_str());
-        section(
-            "The file calls before the last crash:",
-            "text",
-            calls.unwrap_or_default(),
-        );
-        let error = self.circumstances.disk_error.as_deref().unwrap_or_default();
-        section(
-            "The first error after the disk has failed:",
-            "text",
-            &paths.shortened(error),
-        );
+        if let Some(crash) = self.circumstances.crashes.last() {
+            section(
+                "The file calls before the last crash:",
+                "text",
+                &crash.calls,
+            );
+        }
+        let error = paths.shortened(self.circumstances.disk_error.as_deref().unwrap_or_default());
+        section("The first error after the disk has failed:", "text", &error);
         for schedule in &self.schedules {
             section("## Random faults", "gherkin", schedule);
         }
@@ -267,16 +210,10 @@ impl Bundle {
             "text",
             &joined(self.others.iter().map(|it| it.display()), "\n"),
         );
-        section(
-            "These files are not in the folder:",
-            "text",
-            &paths.shortened(&self.left_out.join("\n")),
-        );
-        section(
-            "## Versions",
-            "text",
-            &paths.shortened(&self.versions.join("\n")),
-        );
+        let left_out = paths.shortened(&self.left_out.join("\n"));
+        section("These files are not in the folder:", "text", &left_out);
+        let versions = paths.shortened(&self.versions.join("\n"));
+        section("## Versions", "text", &versions);
         let commands = self.command_lines.iter();
         let lines =
             commands.map(|(node, line)| format!("{node}: {}", paths.shortened_command(line)));
@@ -339,22 +276,17 @@ impl Bundle {
         let fault = fault
             .iter()
             .map(|it| format!(", following the {it}{during}"));
-        format!(
-            "{}: {shown}{}",
-            self.name,
-            words.chain(fault).collect::<String>()
-        )
+        let details: String = words.chain(fault).collect();
+        format!("{}: {shown}{details}", self.name)
     }
 }
 
 /// The files of the project that the scenario and its applications name. An installed program or another absolute path is no part of it.
 fn named_files(app: &SuiteApp, plan: &ScenarioPlan, feature: &Path) -> BTreeSet<PathBuf> {
     let mut named = plan.cluster_files.clone();
-    let needed = app.inner.all_needed().into_iter().map(|it| it.app);
     let texts = fs::read_to_string(feature).into_iter();
     let texts: Vec<String> = texts.chain(plan.file_texts.iter().cloned()).collect();
-    for file in needed.chain([&app.inner]).filter_map(|it| it.file.as_ref()) {
-        let file = file.file();
+    for file in app.all_files() {
         let of_steps = texts.iter().flat_map(|it| file.files_in(it));
         let all = file.named_files().into_iter().chain(of_steps);
         let is_own = |path: &PathBuf| path.is_relative() || path.starts_with(file.folder());
@@ -370,19 +302,13 @@ fn command_lines(folder: &Path) -> Vec<(String, String)> {
     let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop() {
         let name = folder.file_name().unwrap_or_default().to_string_lossy();
-        match fs::read_to_string(folder.join("command.txt")) {
-            Ok(text) => lines.extend(
-                text.split_terminator("\n\n")
-                    .map(|it| (name.to_string(), it.trim_end().to_owned())),
-            ),
-            Err(_) => folders.extend(
-                fs::read_dir(&folder)
-                    .into_iter()
-                    .flatten()
-                    .flatten()
-                    .filter(|it| it.file_type().is_ok_and(|it| it.is_dir()))
-                    .map(|it| it.path()),
-            ),
+        if let Ok(text) = fs::read_to_string(folder.join("command.txt")) {
+            let starts = text.split_terminator("\n\n");
+            lines.extend(starts.map(|it| (name.to_string(), it.trim_end().to_owned())));
+        } else {
+            let entries = fs::read_dir(&folder).into_iter().flatten().flatten();
+            let inner = entries.filter(|it| it.file_type().is_ok_and(|it| it.is_dir()));
+            folders.extend(inner.map(|it| it.path()));
         }
     }
     lines.sort_by(|one, other| one.0.cmp(&other.0));

@@ -30,16 +30,13 @@ impl Harness {
     /// The text of the file for editors in its project. It has all phrases if the project cannot be read; a run says why.
     #[doc(hidden)]
     pub fn editor_file(mut self) -> String {
-        let of_project = |mut options: HarnessOptions| {
+        let mut of_project = || {
+            let mut options = HarnessOptions::parse_as("trellis", ["trellis".into()]).ok()?;
             options.complete(&self.features).ok()?;
             self.load_apps(&options).ok()?;
             self.editor_text()
         };
-        let options = HarnessOptions::parse_as("trellis", ["trellis".into()]);
-        options
-            .ok()
-            .and_then(of_project)
-            .unwrap_or_else(editor_glue)
+        of_project().unwrap_or_else(editor_glue)
     }
 
     /// Updates the file, if `trellis init` has written one.
@@ -64,13 +61,8 @@ impl Harness {
 
     /// It depends on all features, and not on those that a run selects. `None` without an application.
     fn editor_text(&self) -> Option<String> {
-        let (features, _) = Selection::default()
-            .files(&self.features)
-            .unwrap_or_default();
-        let texts: Vec<String> = features
-            .iter()
-            .flat_map(|it| fs::read_to_string(&it.file))
-            .collect();
+        let texts = Selection::default().texts(&self.features);
+        let texts: Vec<String> = texts.map_or_default(Iterator::collect);
         let is_named = |name: &str| texts.iter().any(|text| text.contains(name));
         self.apps.load_shipped(is_named).ok()?;
         let apps: Vec<&SuiteApp> = self
@@ -103,12 +95,8 @@ fn file_text<'a>(
     }
     for file in files {
         // Without their steps, which may contain a password.
-        steps.extend(
-            OwnPhrases::of(file)
-                .0
-                .all()
-                .map(|it| (step("expr", &it.expression), None)),
-        );
+        let (own, _) = OwnPhrases::of(file);
+        steps.extend(own.all().map(|it| (step("expr", &it.expression), None)));
     }
     let steps = steps.into_iter().map(|(item, doc)| match doc {
         Some(doc) => format!("{}\n{item}", comment(doc)),

@@ -11,23 +11,18 @@ const SIMILARITY_MIN: f64 = 0.8;
 
 /// The message for filters that match no scenario of `features`.
 pub(crate) fn explain(selection: &Selection, features: &[Feature]) -> String {
-    let mut filters = Vec::new();
-    filters.extend(selection.inputs.iter().map(|input| format!("{input:?}")));
-    filters.extend(selection.filters.iter().map(|filter| format!("{filter:?}")));
-    filters.extend(
-        selection
-            .skips
-            .iter()
-            .map(|skip| format!("--skip {skip:?}")),
-    );
+    let Selection {
+        inputs,
+        skips,
+        names,
+        ..
+    } = selection;
     let tags = selection.tags.as_ref();
+    let positional = inputs.iter().chain(&selection.filters);
+    let mut filters: Vec<String> = positional.map(|it| format!("{it:?}")).collect();
+    filters.extend(skips.iter().map(|skip| format!("--skip {skip:?}")));
     filters.extend(tags.map(|tags| format!("--tags '{}'", shown(tags))));
-    filters.extend(
-        selection
-            .names
-            .iter()
-            .map(|name| format!("--name '{name}'")),
-    );
+    filters.extend(names.iter().map(|name| format!("--name '{name}'")));
     let text = format!("no scenario matches {}", filters.join(" with "));
     let unknown = unknown_tags(&tags.map_or_default(tags_of), features);
     [vec![text], unknown].concat().join("; ")

@@ -20,7 +20,7 @@ use super::{
     EXIT_INTERRUPTED, EXIT_RED, EXIT_REFUSED, Harness, HarnessError, RemoteRun, faults, missing,
     options::HarnessOptions,
     phrases,
-    prepare::{Backend, rerun_command},
+    prepare::{Setup, rerun_command},
     recording::Recording,
     runner,
     screen::Screen,
@@ -47,7 +47,7 @@ impl Harness {
     ) -> Result<ExitCode, HarnessError> {
         self.renew_editor_file(options, screen);
         if let Some(word) = &options.steps {
-            return self.list_phrases(options, settings, word, screen);
+            return self.list_phrases(&self.set_up(options, settings)?, word, screen);
         }
         let mut selection = options.selection(&self.features);
         let last = options
@@ -75,16 +75,15 @@ impl Harness {
         if options.run.publishes() && self.publisher.is_none() {
             return Err(HarnessError::NoPublisher);
         }
-        let backend = self.choose_backend(options)?;
+        let setup = self.set_up(options, settings)?;
         let begun = Instant::now();
-        let settings = Arc::new(settings);
-        let mut checked = self.check(options, &selection, &settings, &backend)?;
+        let mut checked = self.check(&setup, &selection)?;
         for file in &checked.empty_files {
             let note = format!("note: {} has no scenario", file.display());
             screen.error_line(readable::line(&note));
         }
         if checked.problems.is_empty() && !options.allows_unmatched(&selection) {
-            self.require_matches(options, &selection, &checked, &settings, &backend)?;
+            self.require_matches(&setup, &selection, &checked)?;
         }
         narrow(&mut checked, options, &selection, last.as_ref(), screen)?;
         if options.list {
@@ -113,11 +112,7 @@ impl Harness {
             .enable_all()
             .build()
             .map_err(HarnessError::Runtime)?;
-        runtime.block_on(faults::check(
-            &mut checked.plans,
-            &backend.deployer,
-            options,
-        ))?;
+        runtime.block_on(faults::check(&mut checked.plans, &setup.deployer, options))?;
         if options.dry_run {
             screen.line(format_args!(
                 "checked {} ({}) in {} ms; nothing was started",
@@ -132,9 +127,9 @@ impl Harness {
             return Ok(ExitCode::SUCCESS);
         }
         if options.inside {
-            return self.launch(options, &settings, checked, &backend);
+            return self.launch(&setup, checked);
         }
-        self.run(runtime, options, settings, screen, checked, backend)
+        self.run(runtime, setup, screen, checked)
     }
 
     /// Tells a search, in a line of JSON, which application and nodes its scenario has.
@@ -165,22 +160,15 @@ impl Harness {
     /// Lists the phrases for `--app`, or for the applications that the project has or names. Without any, it lists all.
     fn list_phrases(
         &self,
-        options: &HarnessOptions,
-        settings: Settings,
+        setup: &Setup<'_>,
         word: &str,
         screen: &Screen,
     ) -> Result<ExitCode, HarnessError> {
-        let backend = self.choose_backend(options)?;
-        let checked = self.check(
-            options,
-            &Selection::default(),
-            &Arc::new(settings),
-            &backend,
-        );
+        let checked = self.check(setup, &Selection::default());
         // A project may have no features yet.
         let checked = checked.unwrap_or_default();
         let is_own = |app: &&SuiteApp| self.is_own(app) || is_named(app, &checked);
-        let mut apps: Vec<&SuiteApp> = match options.run.app {
+        let mut apps: Vec<&SuiteApp> = match setup.options.run.app {
             Some(_) => self.apps.loaded().take(1).collect(),
             None => self.apps.loaded().filter(is_own).collect(),
         };
@@ -199,24 +187,18 @@ impl Harness {
     }
 
     /// Hands the checked features to a harness in the cluster.
-    fn launch(
-        self,
-        options: &HarnessOptions,
-        settings: &Settings,
-        checked: SuiteCheck,
-        backend: &Backend,
-    ) -> Result<ExitCode, HarnessError> {
+    fn launch(self, setup: &Setup<'_>, checked: SuiteCheck) -> Result<ExitCode, HarnessError> {
         let launch = self.launcher.ok_or(HarnessError::NoLauncher)?;
         let apps = self.apps.loaded();
         let apps = apps.filter(|app| !app.must_be_named || is_named(app, &checked));
-        let apps = apps.filter(|app| app.inner.missing(&*backend.deployer).is_empty());
+        let apps = apps.filter(|app| app.inner.missing(&*setup.deployer).is_empty());
         let apps = apps.map(SuiteApp::file).collect();
         let features = checked.features.into_iter();
         Ok(launch(RemoteRun {
-            settings,
+            settings: &setup.settings,
             features: features.filter_map(|it| it.path).collect(),
             apps,
-            print: options.print,
+            print: setup.options.print,
         }))
     }
 
@@ -224,30 +206,25 @@ impl Harness {
     fn run(
         mut self,
         runtime: tokio::runtime::Runtime,
-        options: &HarnessOptions,
-        settings: Arc<Settings>,
+        setup: Setup<'_>,
         screen: &Screen,
         mut checked: SuiteCheck,
-        backend: Backend,
     ) -> Result<ExitCode, HarnessError> {
+        let options = setup.options;
         let allows_empty = options.allows_empty(&options.selection(&self.features));
         let base = self.features.with_file_name("");
         let publisher = self.publisher.take();
         let plans = std::mem::take(&mut checked.plans);
-        let context = runtime.block_on(self.prepare(options, settings, screen, backend, plans))?;
+        let context = runtime.block_on(self.prepare(setup, screen, plans))?;
         let run = &context.suite.run;
         let plans = &context.suite.plans;
-        let mut recording = Recording::begin(
-            Arc::clone(run),
-            &checked.features,
-            plans,
-            &base,
-            screen.clone(),
-        );
+        let features = checked.features;
+        let mut recording =
+            Recording::begin(Arc::clone(run), &features, plans, &base, screen.clone());
         for (scenario, plan) in plans.iter().filter(|(_, plan)| !plan.missing.is_empty()) {
             recording.skip(scenario, &plan.missing);
         }
-        let features = missing::runnable(checked.features, plans);
+        let features = missing::runnable(features, plans);
         let cancel = context.suite.cancel.clone();
         let (outcome, ended) = {
             let _inside = runtime.enter();

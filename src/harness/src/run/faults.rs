@@ -9,14 +9,14 @@ use super::{
     HarnessError,
     options::{HarnessOptions, Missing},
 };
-use crate::world::{ScenarioKey, ScenarioPlan};
+use crate::world::Plans;
 
 /// Marks the scenarios whose faults this machine denies, like those that lack a program.
 ///
 /// # Errors
 /// Faults that the backend never supports; or denied ones, unless such scenarios are skipped.
 pub(crate) async fn check(
-    plans: &mut HashMap<ScenarioKey, ScenarioPlan>,
+    plans: &mut Plans,
     backend: &Arc<dyn Deployer>,
     options: &HarnessOptions,
 ) -> Result<(), HarnessError> {
@@ -34,12 +34,12 @@ pub(crate) async fn check(
         if options.dry_run && plain.port_access() != PortAccess::Local {
             continue;
         }
-        let faults = &plan.faults;
+        let is_traced = plan.faults.syncs || plan.faults.clocks;
         let key = (
             plain.name(),
-            faults.network,
-            faults.disks,
-            faults.syncs || faults.clocks,
+            plan.faults.network,
+            plan.faults.disks,
+            is_traced,
         );
         if let std::collections::hash_map::Entry::Vacant(entry) = denials.entry(key) {
             plain.check().await.map_err(refused)?;

@@ -32,12 +32,8 @@ impl StepMatcher {
             if let Some(own) = plan.and_then(|it| it.expansions.get(&number))
                 && !own.steps.iter().any(|it| it.is_outer)
             {
-                steps.push(Some(self.matched(
-                    recorded_own(own),
-                    &own.regex,
-                    &step.value,
-                    events,
-                )));
+                let found = self.matched(recorded_own(own), &own.regex, &step.value, events);
+                steps.push(Some(found));
                 continue;
             }
             if !self.known.contains_key(&step.value) {
@@ -96,13 +92,14 @@ impl StepMatcher {
 }
 
 fn recorded(definition: &Definition) -> StepDefinition {
-    let mut recorded = StepDefinition::default();
     let regex = regular_expression(definition);
-    recorded.is_regex = regex.is_some();
-    recorded.pattern = regex.unwrap_or_else(|| definition.expression.clone());
-    definition.location.path.clone_into(&mut recorded.file);
-    recorded.line = definition.location.line as usize;
-    recorded
+    StepDefinition {
+        id: 0,
+        is_regex: regex.is_some(),
+        pattern: regex.unwrap_or_else(|| definition.expression.clone()),
+        file: definition.location.path.to_owned(),
+        line: definition.location.line as usize,
+    }
 }
 
 fn recorded_own(phrase: &Expansion) -> StepDefinition {

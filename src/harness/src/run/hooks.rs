@@ -53,7 +53,7 @@ pub(crate) struct Context {
 /// The state of a failed attempt's cluster before its release.
 #[derive(Default)]
 pub(super) struct Evidence {
-    kind: Option<VerdictKind>,
+    pub(super) kind: Option<VerdictKind>,
     situation: Option<Situation>,
     nodes: Option<String>,
     journal: Vec<String>,
@@ -86,21 +86,20 @@ impl Context {
         }
     }
 
-    /// The report and the kind of a failed attempt, with the evidence that the `after` hook kept.
+    /// The report of a failed attempt, with the evidence that the `after` hook kept.
     pub(super) fn report(
         &self,
         key: &AttemptKey,
         title: String,
         step: Option<FailedStep>,
         error: String,
-    ) -> (FailureReport, Option<VerdictKind>, Evidence) {
+    ) -> (FailureReport, Evidence) {
         let mut evidence = self.evidence.lock();
         let evidence = evidence.remove(key).unwrap_or_else(|| Evidence {
             bundle: self.suite.run.folder().path().to_owned(),
             ..Evidence::default()
         });
-        let report = self.report_of(&evidence, key, title, step, error);
-        (report, evidence.kind, evidence)
+        (self.report_of(&evidence, key, title, step, error), evidence)
     }
 
     fn report_of(
@@ -126,11 +125,9 @@ impl Context {
         if let Some(situation) = &evidence.situation {
             report.error = situation.appended_to(&report.error);
         }
-        report
-            .error
-            .extend(evidence.doubt.iter().map(|it| format!("\n{it}")));
+        let doubt = evidence.doubt.iter().map(|it| format!("\n{it}"));
         let data = evidence.data.iter().map(|place| format!("\ndata: {place}"));
-        report.error.extend(data);
+        report.error.extend(doubt.chain(data));
         report
     }
 
@@ -172,11 +169,8 @@ impl Context {
     pub(super) async fn before(self: Arc<Self>, target: ScenarioRef<'_>, world: &mut TrellisWorld) {
         let (key, name) = (target.key(), &target.scenario.name);
         let attempt = self.next_attempt(&key);
-        let folder = self
-            .suite
-            .run
-            .folder()
-            .attempt(&key.feature, key.line, name, attempt);
+        let run = &self.suite.run;
+        let folder = run.folder().attempt(&key.feature, key.line, name, attempt);
         world.attempt.title = target.full_name();
         world.attempt.number = attempt;
         world.attempt.folder.clone_from(&folder);
@@ -185,21 +179,14 @@ impl Context {
             scenario: key,
             attempt,
         };
-        let turn = async {
-            world
-                .await_turn(target.tags().any(|tag| tag == SERIAL))
-                .await?;
-            world.take_budget(0).await
-        };
+        let turn = world.await_turn(target.tags().any(|tag| tag == SERIAL));
         if let Err(error) = self.board.queued(turn).await {
             panic!("{error}");
         }
         assert!(!self.has_given_up(), "not run, since a scenario has failed");
         // The times of the attempt count from here.
-        self.suite
-            .run
-            .record(Some(&key.recorded()), Event::AttemptStarted);
-        world.attempt.journal = Journal::new(self.suite.run.log().clone(), key.recorded());
+        run.record(Some(&key.recorded()), Event::AttemptStarted);
+        world.attempt.journal = Journal::new(run.log().clone(), key.recorded());
         let suffix = match self.repeat {
             Some(times) => format!(", run {attempt} of {times}"),
             None if attempt > 1 => format!(", try {attempt}"),

@@ -8,7 +8,7 @@ use std::{
 };
 
 use trellis_bootstrap::log_file;
-use trellis_domain::NodeName;
+use trellis_domain::{NodeHandle, NodeName};
 use trellis_logs::{Severity, node_log, severity};
 use trellis_report::LogLine;
 use trellis_runtime::Cluster;
@@ -66,10 +66,8 @@ pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> Vec<LogLine> {
     let mut of_fault = Vec::new();
     let mut others = Vec::new();
     for (node, log) in world.attempt.journal.logs() {
-        let kind = nodes
-            .iter()
-            .find(|it| *it.name() == node)
-            .and_then(|it| it.kind.as_ref());
+        let handle = nodes.iter().find(|it| *it.name() == node);
+        let kind = handle.and_then(|it| it.kind.as_ref());
         let kind = kind.map_or_default(|kind| format!("{kind}, "));
         let line = |remark: &str, text: &String| LogLine {
             node: node.to_string(),
@@ -84,12 +82,8 @@ pub(super) fn choose(world: &TrellisWorld, new: &NewLines) -> Vec<LogLine> {
         if let Some(alarm) = alarm {
             alarms.push(line("first error", alarm));
         } else if let Some(texts) = new.get(&node).filter(|it| !it.is_empty()) {
-            of_fault.extend(
-                texts
-                    .iter()
-                    .take(room)
-                    .map(|text| line("since the fault", text)),
-            );
+            let shown = texts.iter().take(room);
+            of_fault.extend(shown.map(|text| line("since the fault", text)));
         } else if let Some(error) = &log.first_error
             && !new.contains_key(&node)
         {
@@ -105,17 +99,14 @@ fn logs(world: &TrellisWorld) -> Vec<(NodeName, PathBuf)> {
     let Ok(cluster) = world.cluster() else {
         return Vec::new();
     };
-    let log = |node: &NodeName| {
+    let log = |node: &NodeHandle| {
+        let name = node.name();
         (
-            node.clone(),
-            log_file(cluster.of_node(node).logs_folder(), node),
+            name.clone(),
+            log_file(cluster.of_node(name).logs_folder(), name),
         )
     };
-    cluster
-        .all_nodes()
-        .iter()
-        .map(|node| log(node.name()))
-        .collect()
+    cluster.all_nodes().iter().map(log).collect()
 }
 
 /// The output before and after `position`. The second has only whole lines, since a part of a secret could not be masked.
@@ -124,10 +115,8 @@ fn read_around(log: &Path, position: u64) -> io::Result<(String, String)> {
     let mut file = File::open(log)?;
     file.seek(SeekFrom::Start(begin))?;
     let whole_lines = |bytes: &[u8]| {
-        bytes
-            .iter()
-            .rposition(|it| *it == b'\n')
-            .map_or(0, |end| end + 1)
+        let last_break = bytes.iter().rposition(|it| *it == b'\n');
+        last_break.map_or(0, |end| end + 1)
     };
     let mut bytes = Vec::new();
     (&file).take(position - begin).read_to_end(&mut bytes)?;
@@ -137,10 +126,8 @@ fn read_around(log: &Path, position: u64) -> io::Result<(String, String)> {
         let output: Vec<&[u8]> = node_log::parts(lines).map(|(output, _)| output).collect();
         String::from_utf8_lossy(&node_log::without_escapes(&output.concat())).into_owned()
     };
-    Ok((
-        text(&bytes[..middle]),
-        text(&bytes[middle..whole_lines(&bytes)]),
-    ))
+    let (before, after) = bytes[..whole_lines(&bytes)].split_at(middle);
+    Ok((text(before), text(after)))
 }
 
 /// The lines of `after` that differ from all earlier ones in more than numbers and ids. Errors come first, then warnings.

@@ -1,13 +1,11 @@
 //! Missing programs: with `--missing skip`, scenarios whose application lacks one on this machine are skipped with the reason. The check finds them, and cucumber never gets them.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use cucumber::gherkin::Feature;
 use trellis_sessions::Program;
 
-use crate::world::{ScenarioKey, ScenarioPlan, retain_scenarios};
-
-type Plans = HashMap<ScenarioKey, ScenarioPlan>;
+use crate::world::{Plans, retain_scenarios};
 
 /// How many scenarios lack each program.
 pub(crate) fn count(plans: &Plans) -> BTreeMap<Program, usize> {
@@ -31,6 +29,7 @@ mod tests {
     use cucumber::gherkin::GherkinEnv;
 
     use super::*;
+    use crate::world::{ScenarioKey, ScenarioPlan};
 
     #[test]
     fn scenarios_that_lack_a_program_are_not_run() {

@@ -117,7 +117,7 @@ pub(crate) struct HarnessOptions {
     pub(crate) dry_run: bool,
     /// Tag expression for scenarios that --retry repeats [default: all]
     #[arg(long, value_name = "EXPRESSION", help_heading = "Running")]
-    pub(crate) retry_tag_filter: Option<TagFilter>,
+    retry_tag_filter: Option<TagFilter>,
     /// Scenarios whose application lacks a program on this machine, or that name another deployer
     #[arg(long, value_enum, default_value = "fail")]
     #[arg(value_name = "ACTION", help_heading = "Running")]
@@ -283,6 +283,11 @@ impl HarnessOptions {
     /// Whether only ignored scenarios are selected, of which there are none.
     pub(crate) fn only_ignored(&self) -> bool {
         self.libtest.ignored && !self.libtest.include_ignored
+    }
+
+    /// The expression of `--retry-tag-filter`.
+    pub(crate) fn retried_tags(&self) -> Option<TagOperation> {
+        self.retry_tag_filter.clone()?.expression()
     }
 
     /// The format of `--list`.

@@ -17,8 +17,8 @@ use trellis_domain::ClusterName;
 use trellis_report::FailureReport;
 use trellis_runtime::Cluster;
 
-use super::{Harness, options::HarnessOptions, screen::Screen};
-use crate::{run::attempt::AttemptKey, world::Suite};
+use super::{Harness, attempt::AttemptKey, options::HarnessOptions, screen::Screen};
+use crate::world::Suite;
 
 /// Removes a released cluster from the list of `trellis status`.
 pub(super) type Withdrawal = BoxFuture<'static, ()>;

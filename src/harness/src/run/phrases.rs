@@ -34,15 +34,12 @@ impl Listed {
     fn lines(&self, is_detailed: bool) -> Vec<String> {
         // A phrase without parameters is its own example.
         let step = self.example.as_deref().filter(|it| *it != self.expression);
+        let step = step.unwrap_or_default();
         if !is_detailed {
-            return step
-                .unwrap_or_default()
-                .lines()
-                .map(str::to_owned)
-                .collect();
+            return step.lines().map(str::to_owned).collect();
         }
         let meaning = self.meaning.as_deref().unwrap_or_default();
-        let example = self.full_example.or(step).unwrap_or_default();
+        let example = self.full_example.unwrap_or(step);
         let example = example.lines().map(|line| format!("    {line}"));
         meaning.lines().map(str::to_owned).chain(example).collect()
     }
@@ -79,10 +76,8 @@ pub(super) fn list(apps: &[&SuiteApp], words: &str, screen: &Screen) -> Result<(
     }
     text.extend(advice.map(|it| format!("{it}\n")));
     let count = counted(usable.len(), "phrase");
-    screen.totals(format_args!(
-        "{}{count} for {names}{others}",
-        readable::text(&text)
-    ));
+    let text = readable::text(&text);
+    screen.totals(format_args!("{text}{count} for {names}{others}"));
     Ok(())
 }
 

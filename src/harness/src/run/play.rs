@@ -16,12 +16,11 @@ use trellis_sessions::{StepError, StepResult};
 use trellis_settings::Settings;
 
 use super::{
-    Harness, board::Board, hooks::Context, options::HarnessOptions, screen::Screen,
-    transcript::run_and_show,
+    Harness, attempt::AttemptKey, board::Board, hooks::Context, options::HarnessOptions,
+    screen::Screen, transcript::run_and_show,
 };
 use crate::{
     check::Selection,
-    run::attempt::AttemptKey,
     world::{ScenarioRef, TrellisWorld},
 };
 
@@ -42,10 +41,9 @@ impl Harness {
         on_step: &dyn Fn(Option<usize>),
     ) -> StepResult<(Journal, Option<Failure>)> {
         let options = HarnessOptions::parse_as(self.command, arguments)?;
-        let settings = Arc::new(Settings::empty(|_| None));
         self.load_apps(&options)?;
-        let backend = self.choose_backend(&options)?;
-        let checked = self.check(&options, &Selection::default(), &settings, &backend)?;
+        let setup = self.set_up(&options, Settings::empty(|_| None))?;
+        let checked = self.check(&setup, &Selection::default())?;
         if !checked.problems.is_empty() {
             let problems: Vec<_> = checked.problems.iter().map(|it| it.render(false)).collect();
             return Err(StepError::mistake(problems.join("\n")));
@@ -54,8 +52,7 @@ impl Harness {
         let [scenario] = scenarios[..] else {
             return Err(StepError::mistake("there must be exactly one scenario"));
         };
-        let suite = self.open_suite(&options, settings, backend, checked.plans);
-        let suite = Arc::new(suite.await?);
+        let suite = Arc::new(self.open_suite(setup, checked.plans).await?);
         let mut world = TrellisWorld::of(Arc::clone(&suite));
         // The folder of a passed scenario is kept too, so that the caller can judge its history.
         let context = Context::new(suite, true, String::new(), Board::new(Screen::silent()));
@@ -95,8 +92,8 @@ async fn run(
         scenario: scenario.key(),
         attempt: 1,
     };
-    let (report, kind, _) = context.report(&key, scenario.full_name(), None, error);
-    Some((kind, report.error))
+    let (report, evidence) = context.report(&key, scenario.full_name(), None, error);
+    Some((evidence.kind, report.error))
 }
 
 async fn panic_of(work: impl Future<Output = ()>) -> Option<event::Info> {

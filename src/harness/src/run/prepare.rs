@@ -1,15 +1,16 @@
 //! Preparation of a run: chooses the application and the backend, checks the features, and creates the folder, the ledger and the suite.
 
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::BTreeSet,
     fs, io,
     path::Path,
     sync::{Arc, atomic::AtomicU64},
 };
 
-use readable::{counted, quoted};
+use readable::{counted, joined, quoted};
 use tokio::sync::Semaphore;
 use trellis_bootstrap::{AttachProvider, Deployer};
+use trellis_domain::AppName;
 use trellis_report::Event;
 use trellis_runtime::{Run, RunRequest};
 use trellis_sessions::{AppSource, FindError, ScenarioApp};
@@ -29,12 +30,15 @@ use super::{
 };
 use crate::{
     check::{AppFacts, Selection, SuiteCheck, SuiteFacts, check},
-    world::{ScenarioKey, ScenarioPlan, SerialLock, Suite, SuiteApp, SuiteApps},
+    world::{Plans, SerialLock, Suite, SuiteApp, SuiteApps},
 };
 
-/// The backend of a run and its attach providers.
-pub(super) struct Backend {
-    pub(super) name: &'static str,
+/// The options and settings of a run, with the backend and the attach providers that they choose.
+pub(super) struct Setup<'a> {
+    pub(super) options: &'a HarnessOptions,
+    pub(super) settings: Arc<Settings>,
+    /// The name of the backend.
+    pub(super) backend: &'static str,
     pub(super) deployer: Arc<dyn Deployer>,
     pub(super) attach: Vec<Arc<dyn AttachProvider>>,
     pub(super) budget: usize,
@@ -52,57 +56,57 @@ impl Harness {
             self.registry.add_folder(folder);
         }
         if let Some(files) = &self.cluster_files {
-            self.registry.add(
-                AppSource::Fallback,
-                ScenarioApp::shared(files.application()),
-            );
+            let app = ScenarioApp::shared(files.application());
+            self.registry.add(AppSource::Fallback, app);
         }
         let registry = std::mem::take(&mut self.registry);
         self.apps = SuiteApps::load(registry, options.run.app.as_deref())?;
         Ok(())
     }
 
-    pub(super) fn choose_backend(&self, options: &HarnessOptions) -> Result<Backend, HarnessError> {
+    /// Chooses the backend.
+    pub(super) fn set_up<'a>(
+        &self,
+        options: &'a HarnessOptions,
+        settings: Settings,
+    ) -> Result<Setup<'a>, HarnessError> {
         let chosen = options.run.on.as_deref();
-        let found = match chosen {
-            Some(wanted) => self.deployers.iter().find(|(name, _)| *name == wanted),
-            None => self.deployers.first(),
-        };
-        match found {
-            Some((name, make)) => Ok(Backend {
-                name,
-                deployer: make(&options.run),
-                attach: self
-                    .attach
-                    .iter()
-                    .flat_map(|make| make(&options.run))
-                    .collect(),
-                budget: options.budget(),
-            }),
-            None => Err(HarnessError::UnknownDeployer {
-                wanted: chosen.unwrap_or("(none)").to_owned(),
-                known: self.deployers.iter().map(|(name, _)| *name).collect(),
-            }),
-        }
+        let mut deployers = self.deployers.iter();
+        let found = deployers.find(|(name, _)| chosen.is_none_or(|it| it == *name));
+        let (backend, make) = found.ok_or_else(|| HarnessError::UnknownDeployer {
+            wanted: chosen.unwrap_or("(none)").to_owned(),
+            known: self.deployers.iter().map(|(name, _)| *name).collect(),
+        })?;
+        Ok(Setup {
+            options,
+            settings: Arc::new(settings),
+            backend,
+            deployer: make(&options.run),
+            attach: self.providers(options),
+            budget: options.budget(),
+        })
+    }
+
+    pub(super) fn providers(&self, options: &HarnessOptions) -> Vec<Arc<dyn AttachProvider>> {
+        let providers = self.attach.iter().flat_map(|make| make(&options.run));
+        providers.collect()
     }
 
     /// Refuses a selection that matches nothing, or that has an alternative which does. Reads the features again, without filters, if it needs them.
     pub(super) fn require_matches(
         &self,
-        options: &HarnessOptions,
+        setup: &Setup<'_>,
         selection: &Selection,
         selected: &SuiteCheck,
-        settings: &Arc<Settings>,
-        backend: &Backend,
     ) -> Result<(), HarnessError> {
         let unfiltered = |inputs: &[String]| {
             let selection = Selection {
                 inputs: inputs.to_vec(),
                 ..Selection::default()
             };
-            self.check(options, &selection, settings, backend)
+            self.check(setup, &selection)
         };
-        if options.only_ignored() {
+        if setup.options.only_ignored() {
             let text = "no scenario matches --ignored, because none is ignored";
             return Err(HarnessError::Empty(text.to_owned()));
         }
@@ -114,8 +118,7 @@ impl Harness {
             let text = empty::explain(selection, &all.features);
             return Err(HarnessError::Empty(text));
         }
-        let retries = options.retry_tag_filter.clone();
-        let retries = retries.and_then(crate::check::TagFilter::expression);
+        let retries = setup.options.retried_tags();
         let unmatched = |features: &[_]| empty::unmatched(selection, retries.as_ref(), features);
         if unmatched(&selected.features).is_none() {
             return Ok(());
@@ -130,65 +133,54 @@ impl Harness {
 
     pub(super) fn check(
         &self,
-        options: &HarnessOptions,
+        setup: &Setup<'_>,
         selection: &Selection,
-        settings: &Arc<Settings>,
-        backend: &Backend,
     ) -> Result<SuiteCheck, HarnessError> {
         if self.apps.is_empty() {
             return Err(FindError::NoDefault.into());
         }
-        let (files, _) = selection.files(&self.features)?;
-        for text in files.iter().flat_map(|it| fs::read_to_string(&it.file)) {
+        for text in selection.texts(&self.features)? {
             self.apps.load_shipped(|name| text.contains(name))?;
         }
-        let checked = self.check_with_loaded(options, selection, settings, backend)?;
+        let checked = self.check_with_loaded(setup, selection)?;
         // A step of another crate may choose an application, and advice names others.
         if !checked.problems.is_empty() && self.apps.load_shipped(|_| true)? {
-            return self.check_with_loaded(options, selection, settings, backend);
+            return self.check_with_loaded(setup, selection);
         }
         Ok(checked)
     }
 
     fn check_with_loaded(
         &self,
-        options: &HarnessOptions,
+        setup: &Setup<'_>,
         selection: &Selection,
-        settings: &Arc<Settings>,
-        backend: &Backend,
     ) -> Result<SuiteCheck, HarnessError> {
+        let deployer = &*setup.deployer;
         let facts = |app: &SuiteApp| AppFacts {
             name: app.name().clone(),
             capabilities: app.inner.application().capabilities(),
             subjects: app.subjects(),
-            missing: app.inner.missing(&*backend.deployer).into_iter().collect(),
+            missing: app.inner.missing(deployer).into_iter().collect(),
             registered: Some(SuiteApp {
-                missing_of_kinds: app.inner.missing_of_kinds(&*backend.deployer),
+                missing_of_kinds: app.inner.missing_of_kinds(deployer),
                 ..app.clone()
             }),
         };
-        let aliases = self
-            .deployer_aliases
-            .iter()
-            .filter(|(_, name)| *name == backend.name);
+        let aliases = self.deployer_aliases.iter();
+        let aliases =
+            aliases.filter_map(|(alias, name)| (*name == setup.backend).then_some(*alias));
+        let providers = setup.attach.iter();
         let facts = SuiteFacts {
             apps: self.apps.loaded().map(facts).collect(),
-            backend_names: aliases
-                .map(|(alias, _)| *alias)
-                .chain([backend.name])
-                .collect(),
-            backend: backend.deployer.capabilities(),
-            attach: backend
-                .attach
-                .iter()
-                .map(|provider| (provider.name(), provider.capabilities()))
-                .collect(),
+            backend_names: aliases.chain([setup.backend]).collect(),
+            backend: deployer.capabilities(),
+            attach: providers.map(|it| (it.name(), it.capabilities())).collect(),
             cluster_files: self.cluster_files.clone(),
-            settings: Arc::clone(settings),
-            budget: backend.budget,
-            missing_is_error: options.missing == Missing::Fail,
-            snapshots: options.snapshots.clone(),
-            confined_by: (!backend.deployer.exports_data()).then_some(backend.name),
+            settings: Arc::clone(&setup.settings),
+            budget: setup.budget,
+            missing_is_error: setup.options.missing == Missing::Fail,
+            snapshots: setup.options.snapshots.clone(),
+            confined_by: (!deployer.exports_data()).then_some(setup.backend),
             against: self.against.clone(),
         };
         Ok(check(&self.features, selection, &facts)?)
@@ -202,16 +194,15 @@ impl Harness {
     /// Opens the run and creates its suite.
     pub(super) async fn open_suite(
         &mut self,
-        options: &HarnessOptions,
-        settings: Arc<Settings>,
-        backend: Backend,
-        plans: HashMap<ScenarioKey, ScenarioPlan>,
+        setup: Setup<'_>,
+        plans: Plans,
     ) -> Result<Suite, HarnessError> {
+        let options = setup.options;
         let state = options.run.state_folder();
         let out = self.out(options).to_owned();
-        let mut request = RunRequest::new(backend.deployer, out, state);
-        let providers = backend.attach.iter().map(|it| it.name()).collect();
-        (request.backend, request.attach) = (backend.name, backend.attach);
+        let mut request = RunRequest::new(setup.deployer, out, state);
+        let providers = setup.attach.iter().map(|it| it.name()).collect();
+        (request.backend, request.attach) = (setup.backend, setup.attach);
         request.starts_nodes = plans.values().any(|plan| plan.nodes_max > 0);
         let cancel = request.cancel.clone();
         let run = Run::open(request).await?;
@@ -219,12 +210,12 @@ impl Harness {
             apps: std::mem::take(&mut self.apps),
             run,
             providers,
-            budget: backend.budget,
-            permits: Arc::new(Semaphore::new(backend.budget)),
+            budget: setup.budget,
+            permits: Arc::new(Semaphore::new(setup.budget)),
             serial: SerialLock::default(),
             cancel,
             plans,
-            settings,
+            settings: setup.settings,
             snapshots: options.snapshots.clone(),
             seed: options.seed.unwrap_or_else(|| fastrand::u32(..).into()),
             varies_seed: options.repeat.is_some() && options.seed.is_none(),
@@ -235,22 +226,19 @@ impl Harness {
     /// Opens the suite of this process, and announces the run.
     pub(super) async fn prepare(
         mut self,
-        options: &HarnessOptions,
-        settings: Arc<Settings>,
+        setup: Setup<'_>,
         screen: &Screen,
-        backend: Backend,
-        plans: HashMap<ScenarioKey, ScenarioPlan>,
+        plans: Plans,
     ) -> Result<Arc<Context>, HarnessError> {
-        if options.keep_data && !backend.deployer.exports_data() {
-            return Err(HarnessError::ConfinedData(backend.name));
+        let options = setup.options;
+        if options.keep_data && !setup.deployer.exports_data() {
+            return Err(HarnessError::ConfinedData(setup.backend));
         }
         summary::abandoned(&options.run.state_folder(), screen);
-        let suite = self.open_suite(options, settings, backend, plans).await?;
+        let suite = self.open_suite(setup, plans).await?;
         let Suite { run, plans, .. } = &suite;
-        log_to(
-            run.folder().path(),
-            options.run.log.as_deref().unwrap_or("info"),
-        );
+        let filter = options.run.log.as_deref().unwrap_or("info");
+        log_to(run.folder().path(), filter);
         let command = rerun_command(self.command, options);
         let invoked = Event::Invoked {
             command: command.clone(),
@@ -260,7 +248,7 @@ impl Harness {
         let apps = plans
             .values()
             .filter_map(|it| it.app.as_ref().or(default.map(SuiteApp::name)));
-        let apps = Vec::from_iter(apps.map(ToString::to_string).collect::<BTreeSet<_>>());
+        let apps: BTreeSet<&str> = apps.map(AppName::as_str).collect();
         let mut scenarios = counted(plans.len(), "scenario");
         if let Some(times) = options.repeat.map(usize::from) {
             run.record(None, Event::Repeated { times });
@@ -269,7 +257,7 @@ impl Harness {
         screen.line(format_args!(
             "running {scenarios} on {} with {}: at most {} at one time, at most {} nodes",
             options.against.as_deref().unwrap_or(run.backend()),
-            apps.join(", "),
+            joined(apps, ", "),
             options.concurrency(),
             suite.budget
         ));
@@ -296,32 +284,21 @@ impl Harness {
 
 /// The command that runs a scenario again with the same options.
 pub(super) fn rerun_command(command: &str, options: &HarnessOptions) -> String {
-    let (run, config) = (&options.run, options.config.as_ref());
-    let mut command = command.to_owned();
-    command.extend(config.map(|file| format!(" --config {}", quoted(&file.to_string_lossy()))));
-    let apps = options.given_apps.iter();
-    command.extend(apps.map(|it| format!(" --apps {}", quoted(&it.to_string_lossy()))));
-    command.extend(
-        run.app
-            .iter()
-            .map(|name| format!(" --app {}", quoted(name))),
-    );
-    command.extend(run.on.iter().map(|name| format!(" --on {}", quoted(name))));
-    command.extend(
-        options
-            .against
-            .iter()
-            .map(|it| format!(" --against {}", quoted(it))),
-    );
-    if options.allow_changes {
-        command.push_str(" --allow-changes");
-    }
-    let snapshots = options.snapshots.iter();
-    command.extend(snapshots.map(|it| format!(" --snapshots {}", quoted(&it.to_string_lossy()))));
-    if run.build_images == Some(true) {
-        command.push_str(" --build-images");
-    }
-    command
+    let text = |name, value: Option<&str>| Some(format!("--{name} {}", quoted(value?)));
+    let path = |name, value: Option<&Path>| text(name, Some(&value?.to_string_lossy()));
+    let flag = |name, is_set: bool| is_set.then(|| format!("--{name}"));
+    let words = [
+        Some(command.to_owned()),
+        path("config", options.config.as_deref()),
+        path("apps", options.given_apps.as_deref()),
+        text("app", options.run.app.as_deref()),
+        text("on", options.run.on.as_deref()),
+        text("against", options.against.as_deref()),
+        flag("allow-changes", options.allow_changes),
+        path("snapshots", options.snapshots.as_deref()),
+        flag("build-images", options.run.build_images == Some(true)),
+    ];
+    joined(words.into_iter().flatten(), " ")
 }
 
 /// Writes the log of the harness into the folder of the run. The run continues if that fails.

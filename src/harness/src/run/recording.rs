@@ -1,23 +1,14 @@
 //! The recording of a run: its events, and the reports that are made from them.
 
-use std::{
-    collections::{HashMap, HashSet},
-    fs,
-    path::Path,
-    sync::Arc,
-    time::Instant,
-};
+use std::{collections::HashSet, fs, path::Path, sync::Arc, time::Instant};
 
 use cucumber::gherkin::Feature;
 use trellis_report::{Event, Reason, SelectedFeature, SelectedScenario, Status, Totals};
 use trellis_runtime::Run;
 use trellis_sessions::{Program, StepError};
 
-use super::{glue::StepMatcher, screen::Screen};
-use crate::{
-    run::attempt::AttemptKey,
-    world::{ScenarioKey, ScenarioPlan, ScenarioRef},
-};
+use super::{attempt::AttemptKey, glue::StepMatcher, screen::Screen};
+use crate::world::{Plans, ScenarioKey, ScenarioRef};
 
 /// The maximum size of a feature whose text is recorded. Its event must fit into a NATS message.
 const SOURCE_BYTES_MAX: usize = 256 * 1024;
@@ -37,7 +28,7 @@ impl Recording {
     pub(crate) fn begin(
         run: Arc<Run>,
         features: &[Feature],
-        plans: &HashMap<ScenarioKey, ScenarioPlan>,
+        plans: &Plans,
         base: &Path,
         screen: Screen,
     ) -> Self {
@@ -131,7 +122,7 @@ fn source(feature: &Feature, base: &Path) -> Option<Event> {
 }
 
 /// The events that list the selected scenarios, and the definitions of their steps.
-fn selected(features: &[Feature], plans: &HashMap<ScenarioKey, ScenarioPlan>) -> Vec<Event> {
+fn selected(features: &[Feature], plans: &Plans) -> Vec<Event> {
     let mut events = Vec::new();
     let mut matcher = StepMatcher::default();
     for feature in features {

@@ -20,7 +20,7 @@ use super::{
     transcript::run_and_show,
 };
 use crate::{
-    check::{TagFilter, load::retry},
+    check::load::retry,
     world::{ScenarioRef, TrellisWorld},
 };
 
@@ -51,7 +51,12 @@ pub(crate) async fn run(
     let listened = std::panic::AssertUnwindSafe(listen).catch_unwind().await;
     context.board.close();
     let outcome = tracker.finish();
-    print_failures(&outcome, screen);
+    for (_, report) in &outcome.failed {
+        screen.line(format_args!("\n{report}"));
+    }
+    if !outcome.failed.is_empty() {
+        screen.line("");
+    }
     let interrupted = context.suite.cancel.is_cancelled();
     let recorded = tracker.recording().end(interrupted);
     let ended = listened.map_err(|panic| {
@@ -95,10 +100,7 @@ fn events(context: &Arc<Context>, features: &[Feature], options: &HarnessOptions
         retry: options.run.retry,
         // Alone it would cause retries.
         retry_after: options.run.retry.and(options.run.retry_after),
-        retry_tag_filter: options
-            .retry_tag_filter
-            .clone()
-            .and_then(TagFilter::expression),
+        retry_tag_filter: options.retried_tags(),
     };
     let (before, after) = (Arc::clone(context), Arc::clone(context));
     // Cucumber hands every step to one function, which finds its definition as the check does.
@@ -127,13 +129,4 @@ fn events(context: &Arc<Context>, features: &[Feature], options: &HarnessOptions
                 .boxed_local()
         })
         .run(stream::iter(features), cli)
-}
-
-fn print_failures(outcome: &Outcome, screen: &Screen) {
-    for (_, report) in &outcome.failed {
-        screen.line(format_args!("\n{report}"));
-    }
-    if !outcome.failed.is_empty() {
-        screen.line("");
-    }
 }

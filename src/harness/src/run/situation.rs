@@ -36,25 +36,16 @@ impl Situation {
     pub(super) fn of(world: &TrellisWorld) -> Option<Self> {
         let timeline = world.cluster().ok()?.timeline();
         let since = |begin_us| timeline.finding(begin_us, timeline.now_us());
-        let finding = world
-            .attempt
-            .journal
-            .finding()
-            .unwrap_or_else(|| since(world.attempt.steps.begun_us));
-        let last_ended = since(0)
-            .faults
-            .into_iter()
-            .filter(|it| it.end_us.is_some())
-            .max_by_key(|it| it.end_us);
+        let finding = world.journal().finding();
+        let finding = finding.unwrap_or_else(|| since(world.attempt.steps.begun_us));
+        let ended = since(0).faults.into_iter().filter(|it| it.end_us.is_some());
+        let last_ended = ended.max_by_key(|it| it.end_us);
         let timeline = timeline.view();
         let faults = timeline.open().filter(|it| it.kind != FaultKind::Join);
         let kv = world.kv().ok().filter(|it| it.has(KvFeature::Leader));
         let nodes = world.cluster().ok()?.all_nodes().into_iter().map(|node| {
-            let kind = node.kind.as_ref().map(|kind| format!("({kind}) "));
-            (
-                node.name().clone(),
-                format!("{}{}", kind.unwrap_or_default(), node.state),
-            )
+            let kind = node.kind.as_ref().map_or_default(|it| format!("({it}) "));
+            (node.name().clone(), format!("{kind}{}", node.state))
         });
         Some(Self {
             finding,
@@ -75,13 +66,13 @@ impl Situation {
     }
 
     pub(super) fn with_incidents(mut self, incidents: &[ClusterEvent]) -> Self {
-        self.crashed
-            .extend(incidents.iter().filter_map(|it| match it {
-                ClusterEvent::NodeEnded { node, .. } | ClusterEvent::Alarm { node, .. } => {
-                    Some(node.clone())
-                }
-                _ => None,
-            }));
+        for incident in incidents {
+            if let ClusterEvent::NodeEnded { node, .. } | ClusterEvent::Alarm { node, .. } =
+                incident
+            {
+                self.crashed.push(node.clone());
+            }
+        }
         self
     }
 
@@ -97,13 +88,9 @@ impl Situation {
         };
         let mut nodes: Vec<_> = self.nodes.iter().collect();
         nodes.sort_by_key(|(name, _)| !suspects.contains(name));
-        let states = nodes.into_iter().map(|(name, state)| {
-            let mark = if suspects.contains(name) {
-                " (suspect)"
-            } else {
-                ""
-            };
-            format!("{name} {state}{mark}")
+        let states = nodes.into_iter().map(|(name, state)| match name {
+            _ if suspects.contains(name) => format!("{name} {state} (suspect)"),
+            _ => format!("{name} {state}"),
         });
         let nodes = abridged(states, ", ", NAMED_MAX);
         format!("{}{faults}\n{nodes}", error.trim_end_matches('\n'))

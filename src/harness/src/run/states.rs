@@ -20,7 +20,6 @@ use tokio::{
 use trellis_bootstrap::{Recorded, Recording};
 use trellis_clock::sleep;
 use trellis_domain::VerdictKind;
-use trellis_report::Fact;
 use trellis_runtime::{BLIND_SPOT, CrashStates};
 use trellis_sessions::{StepError, StepResult};
 
@@ -298,8 +297,7 @@ impl Worker {
 
 /// Tells the search why this run offers no states.
 fn offer_nothing(world: &TrellisWorld, reason: &str) {
-    let fact = Fact::new(BLIND_SPOT, None, keeps_trials(reason));
-    world.attempt.journal.observe(|| vec![fact]);
+    world.observe(BLIND_SPOT, keeps_trials(reason));
 }
 
 fn socket() -> io::Result<BufReader<UnixStream>> {

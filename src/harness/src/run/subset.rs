@@ -64,12 +64,8 @@ impl LastFailed {
 
     /// Those of their feature files that still exist below `base`. They need not be in the folder of features.
     pub(super) fn files(&self, base: &Path) -> Vec<String> {
-        let mut files: Vec<String> = self
-            .0
-            .unsuccessful()
-            .iter()
-            .map(|it| it.file.clone())
-            .collect();
+        let failed = self.0.unsuccessful();
+        let mut files: Vec<String> = failed.iter().map(|it| it.file.clone()).collect();
         files.dedup();
         files.retain(|file| base.join(file).is_file());
         files
@@ -77,12 +73,8 @@ impl LastFailed {
 
     /// Why it selects nothing, if it has no scenario.
     pub(super) fn why_empty(&self) -> Option<String> {
-        let text = || {
-            format!(
-                "no failed scenario is left in the kept runs{}",
-                other_options(&self.0)
-            )
-        };
+        let advice = other_options(&self.0);
+        let text = || format!("no failed scenario is left in the kept runs{advice}");
         self.0.unsuccessful().is_empty().then(text)
     }
 

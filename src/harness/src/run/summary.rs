@@ -1,13 +1,10 @@
 //! The summary: lines before and after a run, around those of its scenarios.
 
-use std::{
-    collections::{BTreeSet, HashMap},
-    path::Path,
-};
+use std::{collections::BTreeSet, path::Path};
 
 use readable::counted;
 use serde_json::{Value, json};
-use trellis_bootstrap::{LedgerError, RunLedger, in_one_line, known_runs};
+use trellis_bootstrap::{LedgerError, Resource, RunLedger, in_one_line, known_runs};
 
 use super::{
     missing,
@@ -17,7 +14,7 @@ use super::{
 };
 use crate::{
     check::{Problem, SuiteCheck},
-    world::{ScenarioKey, ScenarioPlan, ScenarioRef},
+    world::{Plans, ScenarioRef},
 };
 
 /// Lists the scenarios as `cargo test` and its tools list tests. Returns whether the list is complete: a file that cannot be read may have more.
@@ -78,9 +75,8 @@ pub(crate) fn problems(checked: &SuiteCheck, options: &HarnessOptions, screen: &
 pub(crate) fn left_out(count: usize, filters: &str, screen: &Screen) {
     if count > 0 {
         let scenarios = counted(count, "scenario");
-        screen.line(readable::line(&format!(
-            "{scenarios} left out by {filters}"
-        )));
+        let text = format!("{scenarios} left out by {filters}");
+        screen.line(readable::line(&text));
     }
 }
 
@@ -96,11 +92,8 @@ pub(crate) fn abandoned(state: &Path, screen: &Screen) {
         }
     };
     // An empty ledger may belong to a run that is starting.
-    let left_behind = known
-        .abandoned
-        .iter()
-        .filter(|run| !run.left().is_empty())
-        .count();
+    let runs = known.abandoned.iter();
+    let left_behind = runs.filter(|run| !run.left().is_empty()).count();
     if left_behind > 0 {
         let runs = counted(left_behind, "killed run");
         screen.line(format_args!(
@@ -112,11 +105,8 @@ pub(crate) fn abandoned(state: &Path, screen: &Screen) {
 /// Closes the ledger and lists leaked resources.
 pub(crate) fn left(ledger: &RunLedger, screen: &Screen) -> Result<(), LedgerError> {
     let left = ledger.close()?;
-    for resource in &left {
-        screen.line(format_args!(
-            "left behind: {} {} ({})",
-            resource.kind, resource.id, resource.backend
-        ));
+    for Resource { backend, kind, id } in &left {
+        screen.line(format_args!("left behind: {kind} {id} ({backend})"));
     }
     if !left.is_empty() {
         screen.line("`trellis clean` removes these resources");
@@ -125,7 +115,7 @@ pub(crate) fn left(ledger: &RunLedger, screen: &Screen) -> Result<(), LedgerErro
 }
 
 /// The programs that are missing, and how many scenarios are skipped because of each.
-pub(crate) fn missing(plans: &HashMap<ScenarioKey, ScenarioPlan>, screen: &Screen) {
+pub(crate) fn missing(plans: &Plans, screen: &Screen) {
     for (program, count) in missing::count(plans) {
         screen.line(format_args!(
             "skipped: {}, because {}; {}",
@@ -149,7 +139,7 @@ pub(crate) fn outcome(outcome: &Outcome, folder: &Path, screen: &Screen) {
     for expected in outcome.expected.values() {
         screen.line(readable::line(&expected.line));
     }
-    for FailureRate { title, failed, all } in &outcome.rates {
+    for FailureRate { title, failed, all } in outcome.rates.values() {
         // Rounded up, so that a rare failure is not 0 %.
         let (percent, title) = ((failed * 100).div_ceil(*all), readable::line(title));
         screen.line(format_args!(

@@ -19,11 +19,11 @@ use trellis_report::{
 };
 use trellis_sessions::Trial;
 
-use super::{hooks::Context, known::Known, recording::Recording, transcript::TRIAL_REPORT};
-use crate::{
-    run::attempt::AttemptKey,
-    world::{ScenarioKey, ScenarioRef, TrellisWorld},
+use super::{
+    attempt::AttemptKey, hooks::Context, known::Known, recording::Recording,
+    transcript::TRIAL_REPORT,
 };
+use crate::world::{ScenarioKey, ScenarioRef, TrellisWorld, with_keyword};
 
 type ScenarioEvent = event::Scenario<TrellisWorld>;
 
@@ -39,7 +39,7 @@ pub(crate) struct Outcome {
     /// A line for each scenario with a tag of `[known_failures]` that has failed as expected, or has passed.
     pub(crate) expected: BTreeMap<ScenarioKey, Expected>,
     /// In a repeated run, the attempts of each scenario.
-    pub(crate) rates: Vec<FailureRate>,
+    pub(crate) rates: BTreeMap<ScenarioKey, FailureRate>,
 }
 
 impl Outcome {
@@ -70,9 +70,8 @@ pub(crate) struct Tracker {
     running: HashMap<AttemptKey, Running>,
     /// The last failure of each scenario that has not passed since.
     failed: BTreeMap<ScenarioKey, FailureReport>,
-    flaky: Vec<FailureReport>,
-    rates: BTreeMap<ScenarioKey, FailureRate>,
-    expected: BTreeMap<ScenarioKey, Expected>,
+    /// Without its totals and failures, which `finish` adds.
+    outcome: Outcome,
     /// Attempts that began after an interrupt.
     late: HashSet<AttemptKey>,
     /// In a repeated run, how often all scenarios have run.
@@ -112,9 +111,7 @@ impl Tracker {
             recording,
             running: HashMap::new(),
             failed: BTreeMap::new(),
-            flaky: Vec::new(),
-            rates: BTreeMap::new(),
-            expected: BTreeMap::new(),
+            outcome: Outcome::default(),
             late: HashSet::new(),
             repetitions: 0,
         }
@@ -143,9 +140,7 @@ impl Tracker {
         Outcome {
             totals: self.recording.totals(),
             failed: std::mem::take(&mut self.failed).into_iter().collect(),
-            flaky: std::mem::take(&mut self.flaky),
-            expected: std::mem::take(&mut self.expected),
-            rates: std::mem::take(&mut self.rates).into_values().collect(),
+            ..std::mem::take(&mut self.outcome)
         }
     }
 
@@ -216,12 +211,10 @@ impl Tracker {
         }
         // Cucumber reports a failed step only after the hook that pauses.
         let paused = self.context.paused(key).filter(|_| error.is_some());
+        let paused = paused.unwrap_or_default();
         let running = self.running(key);
         running.steps += 1;
-        let took = running
-            .step_began
-            .elapsed()
-            .saturating_sub(paused.unwrap_or_default());
+        let took = running.step_began.elapsed().saturating_sub(paused);
         let status = match status {
             Status::Failed if running.interrupted => Status::Interrupted,
             status => status,
@@ -264,10 +257,11 @@ impl Tracker {
                     has_failed: false,
                     line,
                 };
-                self.expected.entry(key.scenario.clone()).or_insert(passed);
+                let expected = self.outcome.expected.entry(key.scenario.clone());
+                expected.or_insert(passed);
             }
             if self.context.repeat.is_none() {
-                self.flaky.extend(self.failed.remove(&key.scenario));
+                self.outcome.flaky.extend(self.failed.remove(&key.scenario));
             }
             (Status::Passed, None, None)
         } else {
@@ -281,7 +275,7 @@ impl Tracker {
         };
         self.context.board.end(key, status == Status::Failed);
         if self.context.repeat.is_some() && status != Status::Interrupted {
-            let rate = self.rates.entry(key.scenario.clone()).or_default();
+            let rate = self.outcome.rates.entry(key.scenario.clone()).or_default();
             rate.title = target.full_name();
             rate.all += 1;
             rate.failed += usize::from(status != Status::Passed);
@@ -306,12 +300,12 @@ impl Tracker {
         let is_of_last_step = running.failed_step.is_some()
             && running.errors.len() == 1
             && running.steps == target.steps().count();
-        let (mut report, kind, evidence) =
+        let (mut report, evidence) =
             self.context
                 .report(key, target.full_name(), running.failed_step, error);
         let bundle = evidence.reproduction;
         let message = report.error.clone();
-        let kind = kind.filter(|_| !running.interrupted);
+        let kind = evidence.kind.filter(|_| !running.interrupted);
         if let Some(kind) = kind {
             report.error = format!("{message}\nkind: {kind} ({})", kind.meaning());
             self.recording.add(Some(key), Event::AttemptFailed { kind });
@@ -358,20 +352,18 @@ impl Tracker {
             let message = reason.message.replacen(":\n", ": ", 1);
             let cause = message.lines().next().unwrap_or_default();
             let line = format!("{known}: {}: {cause}", report.title);
-            self.expected.insert(
-                key.scenario.clone(),
-                Expected {
-                    has_failed: true,
-                    line,
-                },
-            );
+            let failed = Expected {
+                has_failed: true,
+                line,
+            };
+            self.outcome.expected.insert(key.scenario.clone(), failed);
             if self.context.repeat.is_none() {
                 self.failed.remove(&key.scenario);
             }
             reason.message = format!("{known}: {}", reason.message);
             return (Status::Skipped, reason, kind);
         }
-        self.expected.remove(&key.scenario);
+        self.outcome.expected.remove(&key.scenario);
         self.failed.insert(key.scenario.clone(), report);
         (Status::Failed, reason, kind)
     }
@@ -380,7 +372,7 @@ impl Tracker {
 /// A step of `scenario` as a failure report names it.
 pub(super) fn failed_step(scenario: &ScenarioKey, step: &Step) -> FailedStep {
     FailedStep {
-        text: format!("{} {}", step.keyword.trim(), step.value),
+        text: with_keyword(step),
         place: format!("{}:{}", scenario.feature.display(), step.position.line),
     }
 }

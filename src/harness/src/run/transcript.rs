@@ -12,14 +12,11 @@ use cucumber::{gherkin::Step, step};
 use futures::{FutureExt as _, future::LocalBoxFuture};
 use readable::{masked, masked_own};
 use trellis_bootstrap::Progress;
-use trellis_report::{ClusterEvent, Fact};
+use trellis_report::ClusterEvent;
 use trellis_sessions::StepResult;
 
-use super::{board::Board, log_lines, states};
-use crate::{
-    run::attempt::AttemptKey,
-    world::{Extension, ScenarioRef, TrellisWorld, begin_step, only_starts},
-};
+use super::{attempt::AttemptKey, board::Board, log_lines, states};
+use crate::world::{Extension, ScenarioRef, TrellisWorld, begin_step, only_starts, with_keyword};
 
 /// The kind of the fact that the failed step was to start nodes. A search tells failures apart by it.
 pub const FAILED_START: &str = "failed_start";
@@ -105,10 +102,8 @@ impl Transcript {
     /// Adds the table of `step`, and with `-vv` its doc string.
     fn step_data(&self, step: &Step) {
         if let Some(table) = &step.table {
-            let room = self
-                .board
-                .width()
-                .map(|it| it.saturating_sub(self.indent + 6));
+            let width = self.board.width();
+            let room = width.map(|it| it.saturating_sub(self.indent + 6));
             self.indented(6, &table_text(&table.rows, room));
         }
         if let Some(text) = step.docstring.as_ref().filter(|_| self.look.verbose > 1) {
@@ -180,10 +175,11 @@ pub(super) fn run_and_show(
         let transcript = world.extension::<Transcript>().cloned();
         let transcript = transcript.expect("the hook ran before any step");
         let step = context.step;
-        let text = format!("{} {}", step.keyword.trim(), step.value);
+        let text = with_keyword(&step);
         transcript.set_step(&text);
         let running = AssertUnwindSafe(async {
-            if let Err(error) = run_step(world, &step).await {
+            if let Err(error) = states::run_step(world, &step).await {
+                world.attempt.failed_as = error.kind();
                 panic!("{error}");
             }
         });
@@ -200,11 +196,6 @@ pub(super) fn run_and_show(
 }
 
 /// Runs a step of a feature, or the steps that it stands for.
-async fn run_step(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    let ran = states::run_step(world, step).await;
-    ran.inspect_err(|error| world.attempt.failed_as = error.kind())
-}
-
 pub(super) async fn run_expanded(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let _running = begin_step(world, step)?;
     let attempt = &world.attempt;
@@ -223,8 +214,7 @@ pub(super) async fn run_expanded(world: &mut TrellisWorld, step: &Step) -> StepR
             world.forget_argument(variable);
         }
         if let Err(error) = ran {
-            let fact = Fact::new(FAILED_INNER_STEP, None, readable::text(&inner.origin()));
-            world.attempt.journal.observe(|| vec![fact]);
+            world.observe(FAILED_INNER_STEP, readable::text(&inner.origin()));
             return Err(inner.failure(step, &error));
         }
     }
@@ -235,8 +225,7 @@ pub(super) async fn run_expanded(world: &mut TrellisWorld, step: &Step) -> StepR
 async fn run_plain(world: &mut TrellisWorld, step: &Step) -> StepResult {
     let ran = world.run_defined(step).await;
     if ran.is_err() && only_starts(step) {
-        let fact = Fact::new(FAILED_START, None, true);
-        world.attempt.journal.observe(|| vec![fact]);
+        world.observe(FAILED_START, true);
     }
     ran
 }

@@ -22,10 +22,8 @@ pub(crate) fn split_text(text: &str) -> (ClusterKey, &str) {
         let is_phrase = !matches!(Definitions::get().find(text), Found::Undefined(_));
         (!is_phrase).then(|| (Some(name), &text[found[0].len()..]))
     };
-    text.starts_with("in ")
-        .then(split)
-        .flatten()
-        .unwrap_or((None, text))
+    let aimed = text.starts_with("in ").then(split).flatten();
+    aimed.unwrap_or((None, text))
 }
 
 /// The same for a whole step.

@@ -107,42 +107,36 @@ impl SuiteApp {
 
     /// The programs and other files that its file and those of its dependencies name.
     pub(crate) fn named_files(&self) -> BTreeSet<PathBuf> {
+        self.all_files().flat_map(AppFile::named_files).collect()
+    }
+
+    /// The files of its dependencies, and its own.
+    pub(crate) fn all_files(&self) -> impl Iterator<Item = &AppFile> {
         let needed = self.inner.all_needed().into_iter().map(|it| it.app);
-        let files = needed
-            .chain([&self.inner])
-            .filter_map(|it| it.file.as_ref());
-        files.flat_map(|it| it.file().named_files()).collect()
+        let apps = needed.chain([&self.inner]);
+        apps.filter_map(|it| Some(&**it.file.as_ref()?.file()))
     }
 
     /// Why it is not the default, although it comes first.
     pub(crate) fn ambiguity(&self) -> Option<FindError> {
-        self.rivals
-            .clone()
-            .map(|known| FindError::Ambiguous { known })
+        let known = self.rivals.clone()?;
+        Some(FindError::Ambiguous { known })
     }
 
     /// Its file in the project, and each that this extends.
     #[doc(hidden)]
     pub fn sources(&self) -> &[PathBuf] {
-        let sources = self
-            .inner
-            .file
-            .as_ref()
-            .map_or(&[][..], |it| it.file().sources());
-        if !self.must_be_named && sources.iter().all(|it| it.is_file()) {
-            sources
-        } else {
-            &[]
-        }
+        let own = self.inner.file.as_ref().filter(|_| !self.must_be_named);
+        let sources = own.map(|it| it.file().sources());
+        sources
+            .filter(|all| all.iter().all(|it| it.is_file()))
+            .unwrap_or_default()
     }
 
     /// Such as `memory (memory.toml, which extends store.toml)`.
     pub(crate) fn description(&self) -> String {
-        let files: Vec<_> = self
-            .sources()
-            .iter()
-            .filter_map(|it| it.file_name()?.to_str())
-            .collect();
+        let sources = self.sources().iter();
+        let files: Vec<_> = sources.filter_map(|it| it.file_name()?.to_str()).collect();
         match &files[..] {
             [] => self.name().to_string(),
             files => format!("{} ({})", self.name(), files.join(", which extends ")),

@@ -6,7 +6,7 @@ use regex::regex;
 use trellis_requests::{Filled, Tag, Text, json::Value, untyped};
 use trellis_sessions::{StepError, StepResult};
 
-use super::{TrellisWorld, names::ValueState, records::recorded_transaction};
+use super::{TrellisWorld, records::recorded_transaction};
 use crate::phrase::Template;
 
 /// A value that is recorded under a hidden name before a step runs.
@@ -87,13 +87,13 @@ impl Source {
 impl TrellisWorld {
     pub(crate) fn record_argument(&mut self, variable: &Variable) -> StepResult {
         let value = self.value_of(&variable.source)?;
-        let state = self.extension_mut::<ValueState>();
+        let state = self.value_state();
         state.recorded.insert(variable.name.clone(), value);
         Ok(())
     }
 
     pub(crate) fn forget_argument(&mut self, variable: &Variable) {
-        let state = self.extension_mut::<ValueState>();
+        let state = self.value_state();
         state.recorded.remove(&variable.name);
     }
 
@@ -114,7 +114,7 @@ impl TrellisWorld {
                 environment,
                 is_untyped,
             } => {
-                let mut text = self.extension_mut::<ValueState>().fill(text)?;
+                let mut text = self.value_state().fill(text)?;
                 if let Some(cell) = environment {
                     text += &self.secret_of(cell)?;
                 }
@@ -129,7 +129,7 @@ impl TrellisWorld {
     }
 
     fn result_of(&mut self, tag: &Tag, operands: &[Operand]) -> StepResult<Value> {
-        let recorded = &self.extension_mut::<ValueState>().recorded;
+        let recorded = &self.value_state().recorded;
         let known = tag.names.iter().filter_map(|it| recorded.get_key_value(it));
         let mut values: BTreeMap<String, Value> =
             known.map(|(name, it)| (name.clone(), it.clone())).collect();

@@ -69,7 +69,7 @@ impl TrellisWorld {
         let stated = self.draft.ready_within.or(app.inner.ready_within());
         spec.ready_within = stated.unwrap_or(spec.ready_within);
 
-        let id = format!("{}-{}", self.attempt.ledger.run(), self.suite.next_number());
+        let id = format!("{}-{}", self.attempt.ledger.run(), self.next_number());
         let mut plan = ClusterPlan::new(id, spec, application, &self.attempt.folder);
         plan.dependencies = dependencies;
         plan.kinds.clone_from(&self.draft.kinds);
@@ -154,9 +154,7 @@ impl TrellisWorld {
             let nodes = self.cluster()?.spec().sources.managed().iter();
             let names: Vec<NodeName> = nodes.map(|it| it.name.clone()).collect();
             self.note_restored(&manifest.name, &names);
-            self.attempt
-                .journal
-                .note(format!("the first nodes started from {}", manifest.name));
+            self.note(format!("the first nodes started from {}", manifest.name));
         }
         Ok(())
     }
@@ -165,8 +163,8 @@ impl TrellisWorld {
     pub(super) async fn connect_sessions(&self) -> StepResult {
         self.update_public_peers()?;
         if let Some(chain) = self.observations()?.chain() {
-            self.interruptible(chain.deployment().complete_genesis(chain))
-                .await??;
+            let genesis = chain.deployment().complete_genesis(chain);
+            self.interruptible(genesis).await??;
         }
         if let Some(kv) = self.observations()?.kv() {
             // Otherwise the start of a driver would use up the time of a step. A step that needs a broken one reports it.
@@ -230,9 +228,7 @@ impl TrellisWorld {
             world.sessions.release().await;
             world.draft = std::mem::take(&mut world.draft).for_another_cluster();
         }
-        self.attempt
-            .journal
-            .note("the cluster was replaced by another one");
+        self.note("the cluster was replaced by another one");
         self.release_cluster().await
     }
 

@@ -17,8 +17,7 @@ impl TrellisWorld {
         &mut self,
         app: &dyn ChainApp,
     ) -> StepResult<(Arc<dyn ChainDeployment>, ChainOptions)> {
-        let nodes = self.attempt.plan.nodes.clone();
-        self.draft.chain.nodes = nodes;
+        self.draft.chain.nodes.clone_from(&self.attempt.plan.nodes);
         let restored = self.draft.restored_chain.take();
         let restored = restored.filter(|chain| chain.settings.is_some());
         let mut has_own_chain = self.public_chain.is_none();
@@ -61,18 +60,13 @@ impl TrellisWorld {
             }
             None => listed.iter().map(|peer| app.public_source(peer)).collect(),
         };
+        let clients = clients?;
         let rules = SyncRules {
             stall_after: self.draft.stall_after,
             is_steady: app.is_steady(),
             ..SyncRules::default()
         };
-        chain.set_public_peers(
-            PublicPeers {
-                clients: clients?,
-                listed,
-            },
-            rules,
-        );
+        chain.set_public_peers(PublicPeers { clients, listed }, rules);
         Ok(())
     }
 }

@@ -90,12 +90,11 @@ impl TrellisWorld {
 
     /// The observers of a cluster, if it runs.
     pub(super) fn observations_of(&self, key: &ClusterKey) -> Option<&Observations> {
-        let running = self.parked.get(key).map_or(&self.running, |it| &it.running);
-        let is_known = *key == self.current || self.parked.contains_key(key);
-        running
-            .as_ref()
-            .filter(|_| is_known)
-            .map(|it| &it.observations)
+        let running = match self.parked.get(key) {
+            Some(parked) => parked.running.as_ref(),
+            None => self.running.as_ref().filter(|_| *key == self.current),
+        };
+        Some(&running?.observations)
     }
 
     /// Turns to the cluster that a step names.
@@ -121,11 +120,8 @@ impl TrellisWorld {
     pub(super) fn add_dependency(&mut self, needed: &Needed<'_>) {
         let name = &needed.nodes.cluster;
         let planned = self.attempt.plan.needed.get(name).map(|it| &it.nodes);
-        let nodes = needed
-            .nodes
-            .names
-            .iter()
-            .chain(planned.into_iter().flatten());
+        let planned = planned.into_iter().flatten();
+        let nodes = needed.nodes.names.iter().chain(planned);
         let parked = self.parked.entry(Some(name.clone())).or_default();
         parked.needed_app = Some(needed.app.clone().into());
         parked.planned_nodes.extend(nodes.cloned());

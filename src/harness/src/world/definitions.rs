@@ -343,10 +343,9 @@ impl Definition {
                 meaning.finish()
             }
             Source::User {
-                effects: Some(effects),
-                ..
-            } => effects(step).map(Meaning::of),
-            Source::User { effects: None, .. } => {
+                effects: Some(of), ..
+            } => of(step).map(Meaning::of),
+            Source::User { .. } => {
                 let nodes = self.parameters().enumerate();
                 let nodes = nodes.filter(|(_, parameter)| *parameter == "node");
                 let mentions = nodes.map(|(position, _)| step.get(position).map(Effect::Mentions));

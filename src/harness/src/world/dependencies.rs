@@ -78,11 +78,8 @@ impl TrellisWorld {
             };
             let is_observed = self.is_observed(&name);
             let mut world = self.turn_to(&Some(name));
-            world.take_over(
-                owned.clone(),
-                own.of_dependency(cluster, Observable::default()),
-                &[],
-            );
+            let observations = own.of_dependency(cluster, Observable::default());
+            world.take_over(owned.clone(), observations, &[]);
             world.note_founding_snapshot(&prepared)?;
             world.running_mut()?.unobserved = Some(prepared);
             if is_observed {
@@ -109,10 +106,7 @@ impl TrellisWorld {
 
     /// Whether the check has found a step that needs the observers of the dependency `name`.
     pub(super) fn is_observed(&self, name: &NodeName) -> bool {
-        self.attempt
-            .plan
-            .needed
-            .get(name)
-            .is_some_and(|it| it.is_observed)
+        let planned = self.attempt.plan.needed.get(name);
+        planned.is_some_and(|it| it.is_observed)
     }
 }

@@ -12,7 +12,7 @@ use trellis_sessions::{StepError, StepResult, background_failure};
 use trellis_watch::Awaited;
 
 use super::{
-    ClusterKey, Marks, TrellisWorld,
+    Attempt, ClusterKey, Marks, TrellisWorld,
     definitions::{Definition, Definitions, Found},
     names::filled,
     split_step, stated_time,
@@ -29,15 +29,30 @@ pub(crate) fn begin_step(world: &mut TrellisWorld, step: &Step) -> StepResult<Ru
     if let Some(failure) = background_failure(&world.attempt.journal) {
         return Err(failure.within("not run, since the scenario has failed"));
     }
-    let text = format!("{} {}", step.keyword.trim(), step.value);
-    world.attempt.journal.begin_step(text);
-    world.attempt.steps.begun += 1;
-    if world.attempt.steps.begun > world.attempt.plan.last_allowance {
-        world.attempt.journal.allow_no_further_alarms();
+    let Attempt {
+        journal,
+        steps,
+        plan,
+        ..
+    } = &mut world.attempt;
+    journal.begin_step(with_keyword(step));
+    steps.begun += 1;
+    if steps.begun > plan.last_allowance {
+        journal.allow_no_further_alarms();
     }
-    world.attempt.steps.begun_us = world.attempt.journal.elapsed_us();
-    world.attempt.steps.windows.begin_step(step);
-    Ok(RunningStep::begin(world))
+    steps.begun_us = journal.elapsed_us();
+    steps.windows.begin_step(step);
+    journal.attach(ClusterEvent::StepBegan { step: steps.begun });
+    Ok(RunningStep {
+        journal: journal.clone(),
+        number: steps.begun,
+        begun: Instant::now(),
+    })
+}
+
+/// The step as it is written.
+pub(crate) fn with_keyword(step: &Step) -> String {
+    format!("{} {}", step.keyword.trim(), step.value)
 }
 
 fn definition_of(step: &Step) -> StepResult<(&'static Definition, Arc<Vec<String>>)> {
@@ -60,28 +75,18 @@ pub(crate) fn only_starts(step: &Step) -> bool {
     };
     let meaning = definition.meaning(&StepArguments { step, values });
     let effects = meaning.unwrap_or_default().effects;
-    let operations = effects.into_iter().filter_map(|it| match it {
-        Effect::Does(operation, _)
-        | Effect::DoesToAll(operation)
-        | Effect::DoesToKind(operation, _) => Some(operation),
-        _ => None,
-    });
+    let operations = effects.iter().filter_map(Effect::operation);
     operations.eq([Operation::Start])
 }
 
 /// The nodes that a step names.
 pub(super) fn targets_of(meaning: &Meaning) -> Vec<NodeRef> {
-    let targets = meaning
-        .effects
-        .iter()
-        .cloned()
-        .filter_map(|effect| match effect {
-            Effect::Does(_, node) | Effect::Mentions(node) | Effect::MentionsAny(node) => {
-                Some(node)
-            }
-            Effect::Starts(name) => Some(NodeRef::Named(name)),
-            _ => None,
-        });
+    let effects = meaning.effects.iter().cloned();
+    let targets = effects.filter_map(|effect| match effect {
+        Effect::Does(_, node) | Effect::Mentions(node) | Effect::MentionsAny(node) => Some(node),
+        Effect::Starts(name) => Some(NodeRef::Named(name)),
+        _ => None,
+    });
     targets.collect()
 }
 
@@ -90,21 +95,6 @@ pub(crate) struct RunningStep {
     journal: Journal,
     number: u64,
     begun: Instant,
-}
-
-impl RunningStep {
-    fn begin(world: &TrellisWorld) -> Self {
-        let number = world.attempt.steps.begun;
-        world
-            .attempt
-            .journal
-            .attach(ClusterEvent::StepBegan { step: number });
-        Self {
-            journal: world.attempt.journal.clone(),
-            number,
-            begun: Instant::now(),
-        }
-    }
 }
 
 impl Drop for RunningStep {
@@ -185,10 +175,8 @@ impl TrellisWorld {
         // The plan has the checkpoints of all other steps.
         let is_declared = !definition.has_unknown_effects();
         if !is_declared && self.attempt.undeclared_faults.is_none() {
-            self.attempt.undeclared_faults = self
-                .observations_of(&None)
-                .cloned()
-                .map(UndeclaredFaults::watch);
+            let own = self.observations_of(&None).cloned();
+            self.attempt.undeclared_faults = own.map(UndeclaredFaults::watch);
         }
         self.attempt.has_other_senders |= !definition.is_shipped();
         let fault_changes = (!definition.is_shipped()).then(|| self.fault_changes());

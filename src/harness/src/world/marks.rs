@@ -35,13 +35,8 @@ impl Marks {
             let marks = rising
                 .iter()
                 .map(|(rise, is_first)| read(world, rise, *is_first, targets));
-            values.extend(
-                world
-                    .interruptible(join_all(marks))
-                    .await?
-                    .into_iter()
-                    .flatten(),
-            );
+            let marks = world.interruptible(join_all(marks)).await?;
+            values.extend(marks.into_iter().flatten());
         }
         // An own phrase may repeat a step, which then does not open the window again.
         if let Some(rising) = world.attempt.plan.rising.get_mut(&key) {
@@ -62,16 +57,13 @@ impl Marks {
 
     /// How long the nodes took to respond.
     pub(crate) fn waited(&self) -> Duration {
-        self.values
-            .values()
-            .map(|it| it.waited)
-            .max()
-            .unwrap_or_default()
+        let waits = self.values.values().map(|it| it.waited);
+        waits.max().unwrap_or_default()
     }
 
     /// Says from where a claim that nothing happens counts, since its pass does not show that.
     pub fn note_window(world: &TrellisWorld) {
-        world.journal().note(match Self::of_window(world).next() {
+        world.note(match Self::of_window(world).next() {
             Some(first) => format!("counting from before the step `{}`", first.step),
             None => "counting from now, without the effects of earlier steps".to_owned(),
         });
@@ -98,16 +90,13 @@ async fn read(
     let claim = Claim::compares(values.file(), &value, Comparison::NeverFalls, values.size());
     let claim = claim.ok()?.among(nodes.kind());
     // A window opens only once the nodes without which its claim cannot pass have responded.
-    let awaited = if is_first
-        && matches!(
-            nodes.quantifier(),
-            Ok(Quantifier::Every | Quantifier::Exactly(_))
-        ) {
-        Awaited::All
-    } else {
-        let needed = nodes.node().filter(|_| is_first);
-        let names = targets.iter().chain(&needed).filter_map(NodeRef::name);
-        Awaited::Nodes(names.cloned().collect())
+    let awaited = match nodes.quantifier() {
+        Ok(Quantifier::Every | Quantifier::Exactly(_)) if is_first => Awaited::All,
+        _ => {
+            let needed = nodes.node().filter(|_| is_first);
+            let names = targets.iter().chain(&needed).filter_map(NodeRef::name);
+            Awaited::Nodes(names.cloned().collect())
+        }
     };
     let mark = Mark::take(values.watcher(), claim, &awaited, is_first).await;
     Some((rise.clone(), mark))

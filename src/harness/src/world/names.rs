@@ -34,6 +34,13 @@ pub struct ValueState {
 
 impl Extension for ValueState {}
 
+impl TrellisWorld {
+    #[doc(hidden)]
+    pub fn value_state(&mut self) -> &mut ValueState {
+        self.extension_mut()
+    }
+}
+
 /// `text` with the recorded values that it names.
 pub fn fill(world: &TrellisWorld, text: &str) -> StepResult<String> {
     let empty = ValueState::default();
@@ -48,7 +55,7 @@ pub fn filled(world: &TrellisWorld, text: &str) -> String {
 
 /// The condition of a step, with its recorded values.
 pub fn condition_of(world: &mut TrellisWorld, written: &ConditionText) -> StepResult<Condition> {
-    let text = world.extension_mut::<ValueState>().filled(written, false)?;
+    let text = world.value_state().filled(written, false)?;
     Condition::parse(&text).map_err(StepError::mistake)
 }
 
@@ -137,10 +144,8 @@ impl ValueState {
 
     /// Refuses an unknown name. The check has not seen the steps that a step in Rust runs.
     pub fn require<'a>(&self, names: impl IntoIterator<Item = &'a String>) -> StepResult {
-        let Some(name) = names
-            .into_iter()
-            .find(|it| !self.recorded.contains_key(*it))
-        else {
+        let is_unknown = |name: &&String| !self.recorded.contains_key(*name);
+        let Some(name) = names.into_iter().find(is_unknown) else {
             return Ok(());
         };
         let known = known_names(self.recorded.keys());

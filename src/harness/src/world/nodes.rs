@@ -1,6 +1,7 @@
 //! Lists of the nodes of a cluster, for steps and reports.
 
 use trellis_domain::{NodeName, NodeState};
+use trellis_report::{inventory_table, nodes_table};
 use trellis_runtime::Cluster;
 use trellis_sessions::StepResult;
 use trellis_watch::LogMarks;
@@ -11,23 +12,14 @@ impl TrellisWorld {
     /// The present end of each log, also of those of dependencies.
     #[doc(hidden)]
     pub fn log_marks(&self) -> LogMarks {
-        let clusters = self.running().into_iter().flat_map(|it| it.owned.all());
-        LogMarks::merged(
-            clusters.map(|cluster| {
-                LogMarks::now(cluster.logs_folder(), &managed_nodes(cluster, |_| true))
-            }),
-        )
+        let marks = |it: &Cluster| LogMarks::now(it.logs_folder(), &managed_nodes(it, |_| true));
+        LogMarks::merged(self.all_clusters().into_iter().map(marks))
     }
 
     /// Waits until each log has what its node has written to its own log files so far.
     #[doc(hidden)]
     pub async fn read_log_files(&self) -> StepResult {
-        let clusters: Vec<_> = self
-            .running()
-            .into_iter()
-            .flat_map(|it| it.owned.all())
-            .collect();
-        for cluster in clusters {
+        for cluster in self.all_clusters() {
             self.interruptible(cluster.read_log_files()).await?;
         }
         Ok(())
@@ -37,7 +29,17 @@ impl TrellisWorld {
     #[doc(hidden)]
     pub fn logging_nodes(&self) -> Vec<NodeName> {
         let cluster = self.cluster().ok();
-        cluster.map_or_else(Vec::new, |cluster| managed_nodes(cluster, |_| true))
+        cluster.map_or_default(|it| managed_nodes(it, |_| true))
+    }
+
+    /// Like [`describe_nodes`], with the nodes of the dependencies; `None` without a cluster.
+    pub(crate) fn describe_all_nodes(&self) -> Option<String> {
+        let cluster = self.running().ok()?.owned.cluster();
+        Some(with_gaps(nodes_table(&cluster.all_nodes()), cluster))
+    }
+
+    fn all_clusters(&self) -> Vec<&Cluster> {
+        self.running().map_or_default(|it| it.owned.all().collect())
     }
 }
 
@@ -59,21 +61,7 @@ pub fn member_nodes(cluster: &Cluster, wanted: fn(&NodeState) -> bool) -> Vec<No
 
 /// The nodes of a cluster as a table, with missing nodes and unknown parts of their identity.
 pub fn describe_nodes(cluster: &Cluster) -> String {
-    with_gaps(
-        trellis_report::inventory_table(&cluster.inventory().snapshot()),
-        cluster,
-    )
-}
-
-impl TrellisWorld {
-    /// The same with the nodes of its dependencies; `None` without a cluster.
-    pub(crate) fn describe_all_nodes(&self) -> Option<String> {
-        let cluster = self.running().ok()?.owned.cluster();
-        Some(with_gaps(
-            trellis_report::nodes_table(&cluster.all_nodes()),
-            cluster,
-        ))
-    }
+    with_gaps(inventory_table(&cluster.inventory().snapshot()), cluster)
 }
 
 fn with_gaps(table: String, cluster: &Cluster) -> String {
@@ -81,7 +69,5 @@ fn with_gaps(table: String, cluster: &Cluster) -> String {
     let missing = missing.map(|node| format!("\nmissing: {node}"));
     let unknown = cluster.unknown().iter();
     let unknown = unknown.map(|field| format!("\nnot known: {field}"));
-    missing
-        .chain(unknown)
-        .fold(table, |text, line| text + &line)
+    table + &missing.chain(unknown).collect::<String>()
 }

@@ -17,10 +17,7 @@ use trellis_sessions::{
 
 use crate::{
     phrase::CHAIN,
-    world::{
-        Ending, Extension, TrellisWorld,
-        names::{ValueState, known_names},
-    },
+    world::{Ending, Extension, TrellisWorld, names::known_names},
 };
 
 /// Values by name. They belong to one cluster.
@@ -168,7 +165,7 @@ fn record_as(
         debits: None,
     };
     known.insert(alias.clone(), named);
-    world.extension_mut::<ValueState>().record_id(alias, text);
+    world.value_state().record_id(alias, text);
     Ok(())
 }
 

@@ -127,11 +127,8 @@ impl TrellisWorld {
     /// Aborts the starts that a failed scenario has left, and returns the first error of those that have ended.
     async fn abort_starts(&mut self) -> StepResult {
         let mut result = Ok(());
-        let starting = self
-            .running
-            .as_mut()
-            .map(|it| std::mem::take(&mut it.starting));
-        for (name, start) in starting.into_iter().flatten() {
+        let running = self.running.as_mut();
+        for (name, start) in running.map_or_default(|it| std::mem::take(&mut it.starting)) {
             start.abort();
             if let Ok(Err(error)) = start.await {
                 result = result.and(Err(error.within(format!("{name} did not come up"))));

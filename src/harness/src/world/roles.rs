@@ -48,10 +48,8 @@ impl TrellisWorld {
         let begun = Instant::now();
         let name = self.find(node).await;
         if node.name().is_none() {
-            self.attempt
-                .steps
-                .role_wait
-                .send_modify(|it| *it += begun.elapsed());
+            let waited = &self.attempt.steps.role_wait;
+            waited.send_modify(|it| *it += begun.elapsed());
         }
         name
     }

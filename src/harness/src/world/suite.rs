@@ -4,10 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     ops::Range,
     path::PathBuf,
-    sync::{
-        Arc, OnceLock,
-        atomic::{AtomicU64, Ordering},
-    },
+    sync::{Arc, OnceLock, atomic::AtomicU64},
 };
 
 use tokio::sync::Semaphore;
@@ -91,6 +88,8 @@ pub(crate) struct PlannedDependency {
 /// The number of a step of the feature, and its text or that of a step within it.
 pub(crate) type StepKey = (u64, String);
 
+pub(crate) type Plans = HashMap<ScenarioKey, ScenarioPlan>;
+
 /// A value of an answer that a step records as a secret.
 #[derive(Debug, Clone)]
 pub struct PlannedSecret {
@@ -115,7 +114,7 @@ pub struct Suite {
     /// Ends the run.
     pub(crate) cancel: CancellationToken,
     /// The plan of each scenario.
-    pub(crate) plans: HashMap<ScenarioKey, ScenarioPlan>,
+    pub(crate) plans: Plans,
     /// The settings of the run, with named clusters and external nodes.
     pub settings: Arc<Settings>,
     /// The folder for snapshots that outlive the run.
@@ -159,11 +158,6 @@ impl Suite {
         let attach =
             attach_spec(name, &self.settings, &self.providers).map_err(StepError::mistake)?;
         Ok((attach, self.settings.cluster_credential(name)?))
-    }
-
-    /// A number that is unique in this run.
-    pub(crate) fn next_number(&self) -> u64 {
-        self.clusters.fetch_add(1, Ordering::Relaxed) + 1
     }
 }
 

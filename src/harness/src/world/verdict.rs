@@ -25,9 +25,7 @@ impl TrellisWorld {
     /// Passes the current step: writes `evidence` to the event log, and shows it with `-v`.
     pub fn passed(&self, evidence: Evidence) -> Verdict {
         self.attempt.steps.first_pass.get_or_init(Instant::now);
-        self.attempt
-            .journal
-            .passed(self.attempt.journal.step(), evidence);
+        self.journal().passed(self.journal().step(), evidence);
         Ok(Passed(()))
     }
 }

@@ -232,17 +232,14 @@ impl<T> Entry<T> {
 
     /// Whether it has asked for the value of `claim`, and not just on other nodes.
     fn has_seen(&self, claim: &Self) -> bool {
-        let seen = self
-            .value
-            .as_ref()
-            .filter(|_| self.cluster == claim.cluster);
-        let (Some(seen), Some(value)) = (seen, &claim.value) else {
+        let (Some(seen), Some(value)) = (&self.value, &claim.value) else {
             return false;
         };
         let rest = seen.strip_prefix(value);
         let is_same = rest.is_some_and(|it| it.is_empty() || it.starts_with(' '));
         let nodes = self.nodes.as_ref().zip(claim.nodes.as_ref());
-        let is_elsewhere = nodes.is_some_and(|(one, other)| one.names_others_than(other));
+        let is_elsewhere = self.cluster != claim.cluster
+            || nodes.is_some_and(|(one, other)| one.names_others_than(other));
         // The check does not know recorded values, so it plans for the wider window.
         is_same && !is_elsewhere && !value.contains("{{")
     }
@@ -251,33 +248,22 @@ impl<T> Entry<T> {
 impl Role {
     fn of(definition: &Definition) -> Self {
         let takes_time = definition.parameters().any(|it| it == "duration");
-        if definition.declaration.is_some_and(|it| it.is_passive) {
-            if takes_time {
-                Self::Waits
-            } else {
-                Self::Passive
-            }
-        } else if definition.is_assertion {
-            Self::Asks
-        } else if takes_time && !definition.is_shipped() {
+        match definition.declaration {
+            Some(it) if it.is_passive && takes_time => Self::Waits,
+            Some(it) if it.is_passive => Self::Passive,
+            _ if definition.is_assertion => Self::Asks,
             // A step of the user, such as `I wait 5 seconds`.
-            Self::Waits
-        } else if definition.declaration.is_some_and(|it| it.ends_windows) {
-            Self::ActsForLong
-        } else {
-            Self::Acts
+            None if takes_time => Self::Waits,
+            Some(it) if it.ends_windows => Self::ActsForLong,
+            _ => Self::Acts,
         }
     }
 }
 
 fn is_fault(effect: &Effect) -> bool {
-    match effect {
-        Effect::Does(operation, _)
-        | Effect::DoesToAll(operation)
-        | Effect::DoesToKind(operation, _) => !matches!(
-            operation,
-            Operation::Query | Operation::Submit | Operation::ReadLogs
-        ),
-        other => matches!(other, Effect::Starts(_) | Effect::StartsAll(_)),
+    match effect.operation() {
+        Some(Operation::Query | Operation::Submit | Operation::ReadLogs) => false,
+        Some(_) => true,
+        None => matches!(effect, Effect::Starts(_) | Effect::StartsAll(_)),
     }
 }

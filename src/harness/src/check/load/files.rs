@@ -99,6 +99,15 @@ impl Selection {
         files.sort_by(|a, b| a.name.cmp(&b.name));
         Ok((files, unreadable))
     }
+
+    /// The texts of the selected files that can be read.
+    pub(crate) fn texts(
+        &self,
+        root: &Path,
+    ) -> Result<impl Iterator<Item = String> + use<>, SelectionError> {
+        let (files, _) = self.files(root)?;
+        Ok(files.into_iter().flat_map(|it| fs::read_to_string(it.file)))
+    }
 }
 
 fn is_feature(path: &str) -> bool {

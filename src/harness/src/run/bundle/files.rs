@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    env, fs, io,
+    env, fs, io, iter,
     os::unix::fs::MetadataExt as _,
     path::{Component, Path, PathBuf},
 };
@@ -10,6 +10,7 @@ use std::{
 use readable::masked_source;
 use regex::regex;
 use trellis_sessions::{TRIAL_COPY, TRIAL_FILE};
+use trellis_settings::{Dialect, Settings};
 
 const BYTES_MAX: u64 = 16 << 20;
 /// The endings of scripts, which are no data although they are not executable.
@@ -37,9 +38,7 @@ impl Project {
         target: &Path,
     ) -> io::Result<Self> {
         let current = env::current_dir()?;
-        let given = [feature]
-            .into_iter()
-            .chain(sources.iter().map(AsRef::as_ref));
+        let given = iter::once(feature).chain(sources.iter().map(AsRef::as_ref));
         let given: Vec<_> = given.map(|it| normal(&current.join(it))).collect();
         let usual_mode = given[0].metadata().map_or(0, |it| it.mode());
         let named: BTreeSet<_> = named.iter().map(|it| normal(&current.join(it))).collect();
@@ -78,16 +77,29 @@ impl Project {
             fs::rename(&copy, copy.with_file_name(TRIAL_COPY))?;
             copies[0].set_file_name(TRIAL_COPY);
         }
+        let others = files.keys().filter(|it| !given.contains(it));
         Ok(Self {
             current: place(&current),
             given: copies,
-            others: files
-                .keys()
-                .filter(|it| !given.contains(it))
-                .map(|it| place(it))
-                .collect(),
+            others: others.map(|it| place(it)).collect(),
             left_out,
         })
+    }
+
+    /// Writes settings that have only the dialect. The original ones may have credentials, and their paths lead out of the folder.
+    pub(super) fn replace_settings(
+        &mut self,
+        settings: &Settings,
+        target: &Path,
+    ) -> io::Result<()> {
+        let dialect = match settings.dialect() {
+            Dialect::LogosQa => "chain.dialect = \"logos-qa\"\n",
+            Dialect::Trellis => "",
+        };
+        let note = "trellis.toml: its nodes and clusters may have credentials";
+        self.left_out
+            .extend(settings.file().map(|_| note.to_owned()));
+        fs::write(target.join(&self.current).join("trellis.toml"), dialect)
     }
 }
 
@@ -153,16 +165,10 @@ fn normal(path: &Path) -> PathBuf {
 }
 
 fn relative(path: &Path, base: &Path) -> PathBuf {
-    let common = path
-        .components()
-        .zip(base.components())
-        .take_while(|(one, other)| one == other)
-        .count();
-    base.components()
-        .skip(common)
-        .map(|_| Component::ParentDir)
-        .chain(path.components().skip(common))
-        .collect()
+    let pairs = iter::zip(path, base);
+    let common = pairs.take_while(|(one, other)| one == other).count();
+    let up = base.components().skip(common).map(|_| Component::ParentDir);
+    up.chain(path.components().skip(common)).collect()
 }
 
 pub(super) fn is_script(path: &Path) -> bool {

@@ -42,12 +42,9 @@ impl LocalPaths {
         let Some(words) = shlex::split(line) else {
             return self.shortened(line);
         };
-        let part = |it: &str| {
-            if it.is_empty() {
-                String::new()
-            } else {
-                quoted(it)
-            }
+        let part = |it: &str| match it {
+            "" => String::new(),
+            _ => quoted(it),
         };
         let words = words.iter().map(|word| {
             let marked = self.replaced(word, HERE);
@@ -62,14 +59,12 @@ impl LocalPaths {
 
     /// Puts `mark` before each path that is relative now.
     fn replaced(&self, text: &str, mark: &str) -> String {
-        self.0
-            .iter()
-            .fold(text.to_owned(), |text, (pattern, short)| {
-                let mark = if short.starts_with('~') { "" } else { mark };
-                pattern
-                    .replace_all(&text, format!("{mark}{short}"))
-                    .into_owned()
-            })
+        let mut text = text.to_owned();
+        for (pattern, short) in &self.0 {
+            let mark = if short.starts_with('~') { "" } else { mark };
+            text = pattern.replace_all(&text, format!("{mark}{short}")).into();
+        }
+        text
     }
 
     /// The same as [`Self::shortened`] for a command `line`, in which a path may be quoted in parts.

@@ -32,12 +32,10 @@ pub(super) fn reproduction(
             "{start} &\ntrap \"kill $!\" EXIT\nsleep 3  # or longer, until it has started"
         ));
     }
-    let note = |value| format!("the last acknowledged value, without any padding: {value}");
-    lines.extend(
-        expected
-            .iter()
-            .map(|it| format!("echo {}", quoted(&note(it)))),
-    );
+    if let Some(value) = expected {
+        let note = format!("the last acknowledged value, without any padding: {value}");
+        lines.push(format!("echo {}", quoted(&note)));
+    }
     let mut line = paths.command_from_here(&joined(command.words.iter().map(|it| quoted(it)), " "));
     if command.is_in_node {
         line = format!("env -C {home} {line}");

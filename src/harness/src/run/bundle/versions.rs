@@ -53,18 +53,14 @@ pub(super) async fn of(
             lines.push(program);
             continue;
         };
-        let checksums = checksums.clone();
-        let version = match printed(&path).await {
-            Some(version) => Some(version),
-            None => tokio::task::spawn_blocking(move || checksums.of(&path).ok())
-                .await
-                .ok()
-                .flatten(),
-        };
-        lines.push(format!(
-            "{program}: {}",
-            version.as_deref().unwrap_or("unknown")
-        ));
+        let mut version = printed(&path).await;
+        if version.is_none() {
+            let checksums = checksums.clone();
+            let checksum = tokio::task::spawn_blocking(move || checksums.of(&path).ok());
+            version = checksum.await.unwrap_or_default();
+        }
+        let version = version.as_deref().unwrap_or("unknown");
+        lines.push(format!("{program}: {version}"));
     }
     lines
 }
@@ -86,11 +82,8 @@ async fn printed(program: &Path) -> Option<String> {
         .current_dir(&folder)
         .stdin(Stdio::null())
         .kill_on_drop(true);
-    let output = timeout(PRINTED_WITHIN, command.output())
-        .await
-        .ok()?
-        .ok()
-        .filter(|it| it.status.success())?;
+    let output = timeout(PRINTED_WITHIN, command.output()).await.ok()?;
+    let output = output.ok().filter(|it| it.status.success())?;
     let text = [output.stdout, output.stderr].concat();
     let text = String::from_utf8_lossy(&text);
     let line = text

@@ -3,7 +3,7 @@
 use std::{path::Path, sync::Arc};
 
 use cucumber::event::ScenarioFinished;
-use trellis_bootstrap::in_one_line;
+use trellis_bootstrap::{Progress as _, in_one_line};
 use trellis_domain::VerdictKind;
 use trellis_report::{ClusterEvent, Fact, mask_below};
 use trellis_runtime::{Cluster, own_words};
@@ -65,8 +65,7 @@ impl Context {
             paused.unwrap_or_else(|| (look.evidence(world, &at_halt), at_halt, None));
         if !incidents.is_empty() {
             // The event log also has the ends and alarms that a fault or a step allows.
-            let fact = Fact::new(Fact::INCIDENTS, None, events(&incidents));
-            world.attempt.journal.observe(|| vec![fact]);
+            world.observe(Fact::INCIDENTS, events(&incidents));
         }
         let passed = !look.has_failed(&incidents);
         let has_failed = !passed && !self.is_interrupted(&key);
@@ -79,10 +78,7 @@ impl Context {
             evidence.data = Some(keep_data(world).await);
         }
         if has_failed && self.pauser.is_some() && self.paused(&key).is_none() {
-            world
-                .attempt
-                .progress
-                .note("not paused: no cluster was running when the failure was found");
+            transcript.note("not paused: no cluster was running when the failure was found");
         }
         self.note_missing(world);
         transcript.evidence(world, false);
@@ -90,7 +86,7 @@ impl Context {
         let failed_as = world
             .attempt
             .failed_as
-            .map(|kind| world.attempt.journal.blame(kind));
+            .map(|kind| world.journal().blame(kind));
         let circumstances = Circumstances::of(world);
         let released = world.release().await;
         if let Some(withdrawal) = withdrawal {
@@ -177,16 +173,10 @@ impl Context {
 
     /// Records the missing nodes of an attached cluster, even if the scenario passed.
     fn note_missing(&self, world: &TrellisWorld) {
-        let missing = world.cluster().ok().map(Cluster::missing);
-        let missing = missing.unwrap_or_default();
-        if missing.is_empty() {
-            return;
-        }
-        if let Err(error) = self
-            .suite
-            .run
-            .folder()
-            .note_missing(&world.attempt.title, missing)
+        let missing = world.cluster().map_or_default(Cluster::missing);
+        let folder = self.suite.run.folder();
+        if !missing.is_empty()
+            && let Err(error) = folder.note_missing(&world.attempt.title, missing)
         {
             tracing::warn!(%error, "cannot record the missing nodes");
         }
@@ -264,30 +254,23 @@ impl<'a> LastLook<'a> {
         }
         // An end has the cause of a stack trace, of which an alarm has only the top.
         incidents.sort_by_key(|it| !matches!(it, ClusterEvent::NodeEnded { .. }));
-        let of_start = self.start_error.iter().map(ToString::to_string);
-        incidents
-            .iter()
-            .map(ToString::to_string)
-            .chain(of_start)
-            .collect()
+        let mut errors: Vec<String> = incidents.iter().map(ToString::to_string).collect();
+        errors.extend(self.start_error.iter().map(ToString::to_string));
+        errors
     }
 
     fn evidence(&self, world: &TrellisWorld, incidents: &Incidents) -> Evidence {
         // Not before the halt, which reads the counters once more.
-        let network = world
-            .cluster()
-            .ok()
-            .and_then(|it| it.links().ok()?.describe(LINKS_MAX));
+        let links = world.cluster().ok().and_then(|it| it.links().ok());
+        let network = links.and_then(|it| it.describe(LINKS_MAX));
         let tables = self.nodes.clone().into_iter().chain(network);
         // A failure report has room for few events, and passed assertions do not explain a failure.
         let mut entries = world.attempt.journal.entries();
         entries.retain(|entry| !matches!(entry.event, ClusterEvent::Passed { .. }));
         let log_lines = log_lines::choose(world, &self.new_lines);
+        let situation = self.situation.clone();
         Evidence {
-            situation: self
-                .situation
-                .clone()
-                .map(|it| it.with_incidents(&events(incidents))),
+            situation: situation.map(|it| it.with_incidents(&events(incidents))),
             nodes: tables.reduce(|nodes, network| format!("{nodes}\n{network}")),
             journal: entries.iter().map(ToString::to_string).collect(),
             log_lines,

@@ -29,12 +29,8 @@ impl HarnessOptions {
     /// The filters that apply.
     pub(crate) fn shown_filters(&self, selection: &Selection) -> String {
         let mut shown = self.written_filters.clone();
-        shown.extend(
-            selection
-                .filters
-                .iter()
-                .map(|it| format!("the filter {it:?}")),
-        );
+        let filters = selection.filters.iter();
+        shown.extend(filters.map(|it| format!("the filter {it:?}")));
         shown.extend(selection.skips.iter().map(|it| format!("--skip {it:?}")));
         shown.join(" and ")
     }

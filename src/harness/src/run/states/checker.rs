@@ -4,7 +4,6 @@ use std::{collections::HashMap, sync::Arc};
 
 use trellis_apps::renew_drivers;
 use trellis_bootstrap::{Moment, Recorded, State};
-use trellis_report::Fact;
 use trellis_runtime::CrashStates;
 use trellis_sessions::{Past, StepResult, fail_in_background};
 
@@ -65,8 +64,7 @@ impl Checker {
     pub(super) async fn forget_failure(&self, world: &TrellisWorld) -> StepResult {
         self.stop_work(world, false).await?;
         self.states.forget_failure().await?;
-        let fact = Fact::new(FORGOTTEN_FAILURE, None, true);
-        world.attempt.journal.observe(|| vec![fact]);
+        world.observe(FORGOTTEN_FAILURE, true);
         Ok(())
     }
 

@@ -32,11 +32,9 @@ impl TrellisWorld {
             )));
         };
         let app = self.app()?.name().as_str();
-        snapshot
-            .manifest
-            .check_app(app)
-            .map_err(StepError::mistake)?;
-        Ok(Some((snapshot.manifest.clone(), snapshot.data()?)))
+        let manifest = snapshot.manifest.clone();
+        manifest.check_app(app).map_err(StepError::mistake)?;
+        Ok(Some((manifest, snapshot.data()?)))
     }
 
     /// Makes sure that the backend of the running cluster has a copy of a snapshot. The backend reports an unknown one.
@@ -106,7 +104,7 @@ impl TrellisWorld {
             let context = format!("{name} did not start from {}", manifest.name);
             let confirmed = self.interruptible(confirm(chain, &node, block)).await?;
             confirmed.map_err(|error| error.within(context))?;
-            self.attempt.journal.note(format!(
+            self.note(format!(
                 "{name} has the block at height {} of {}",
                 block.height, manifest.name
             ));

@@ -17,15 +17,14 @@ use super::{
 use crate::world::TrellisWorld;
 
 /// The heads that nodes reported just before they were stopped.
-#[derive(Default)]
-pub struct Heads(BTreeMap<NodeName, Head>);
+type Heads = BTreeMap<NodeName, Head>;
 
 impl TrellisWorld {
     /// Asks the running ones of `nodes` for their heads, if they keep a chain.
     #[doc(hidden)]
     pub async fn heads(&self, nodes: &[NodeName]) -> StepResult<Heads> {
         let Ok(chain) = self.chain() else {
-            return Ok(Heads::default());
+            return Ok(Heads::new());
         };
         let running = chain.cluster().running();
         let asked = running.iter().filter(|node| nodes.contains(node.name()));
@@ -34,7 +33,7 @@ impl TrellisWorld {
             Some((node.name().clone(), head))
         }));
         let heads = self.interruptible(heads).await?;
-        Ok(Heads(heads.into_iter().flatten().collect()))
+        Ok(heads.into_iter().flatten().collect())
     }
 
     /// Takes a snapshot of each of `nodes`, which are down.
@@ -46,7 +45,7 @@ impl TrellisWorld {
         };
         cluster.on_all(nodes, save).await?;
         for node in nodes {
-            let manifest = self.manifest(label, node, heads.0.get(node))?;
+            let manifest = self.manifest(label, node, heads.get(node))?;
             let name = manifest.name.clone();
             let mut file = None;
             if let Some(folder) = &self.suite.snapshots {
@@ -132,10 +131,8 @@ impl TrellisWorld {
 fn head_before_stop(chain: &ChainSession, name: &NodeName) -> Option<Head> {
     let done = chain.cluster().journal().operations_on(name.as_str());
     let (last, _) = done.iter().rfind(|(it, _)| *it != Operation::SaveData)?;
-    let seen = chain
-        .chain()
-        .latest()
-        .filter(|_| *last == Operation::Stop)?;
+    let seen = chain.chain().latest();
+    let seen = seen.filter(|_| *last == Operation::Stop)?;
     seen.snapshot.node(name.as_str())?.reported.clone()
 }
 

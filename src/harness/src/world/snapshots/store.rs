@@ -131,10 +131,8 @@ impl Partial {
         let mut file = tempfile::Builder::new()
             .prefix(PARTIAL)
             .tempfile_in(folder)?;
-        let (checksum, json) = (
-            "0".repeat(CHECKSUM_DIGITS),
-            serde_json::to_string(&manifest)?,
-        );
+        let checksum = "0".repeat(CHECKSUM_DIGITS);
+        let json = serde_json::to_string(&manifest)?;
         let head = format!("{MAGIC}{VERSION}\n{checksum}\n{json}\n");
         file.write_all(head.as_bytes())?;
         Ok(Self {
