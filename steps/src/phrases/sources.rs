@@ -14,15 +14,12 @@ use trellis_harness::{
         Effect::{Adopts, Attaches, BootsBorrowed, Borrows, OptsIn},
         NodeRef, Topic, Unknown, Within, external_nodes, external_rows, table_of,
     },
-    plain_argument,
     world::{TrellisWorld, Verdict, describe_nodes},
 };
 use trellis_macros::phrase;
 use trellis_sessions::{Probes, StepError, StepResult};
 
 use super::lifecycle::expect_state;
-
-plain_argument!(OptIn);
 
 const PHRASE: Declaration = Topic::Sources.phrase();
 

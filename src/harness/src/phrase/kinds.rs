@@ -5,11 +5,9 @@ use std::{fmt, str::FromStr};
 use cucumber::Parameter;
 use trellis_domain::{KindCounts, KindCountsError, KindName, NameError};
 
-use crate::{parameter, plain_argument};
+use crate::parameter;
 
 parameter!(KindRef, KindList);
-
-plain_argument!(KindRef, KindList);
 
 /// A kind of node from the application file, with or without quotes, such as `sentinel` or `"new"`.
 #[derive(Debug, Clone, PartialEq, Eq, Parameter)]

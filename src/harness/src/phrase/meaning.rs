@@ -8,8 +8,8 @@ use trellis_bootstrap::FilePattern;
 use trellis_domain::Operation;
 
 use super::{
-    Amount, ChainEffect, Count, Effect, EffectClaim, KindEffect, NodeRef, Percent, RandomFaults,
-    Recorded, SnapshotEffect, Template, Within,
+    ChainEffect, Effect, EffectClaim, KindEffect, NodeRef, RandomFaults, Recorded, SnapshotEffect,
+    Template,
 };
 
 #[derive(Default)]
@@ -144,8 +144,7 @@ macro_rules! plain_argument {
     ($($kind:ty),+) => { $(impl $crate::phrase::Argument for $kind {})+ };
 }
 
-plain_argument!(String, u8, u32, u64, u128, usize, i32, f64);
-plain_argument!(Amount, Count, FilePattern, Percent, Within);
+plain_argument!(String, u8, u32, u64, u128, usize, i32, f64, FilePattern);
 
 impl Effects for Effect {
     fn add_to(self, meaning: &mut Meaning) {

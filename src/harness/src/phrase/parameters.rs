@@ -31,14 +31,21 @@ impl ParameterType {
 cucumber::codegen::collect!(ParameterType);
 
 /// Registers parameter types of step expressions.
+///
+/// A type after `with_effects:` implements [`Argument`](super::Argument) itself. The others have no effects.
 #[macro_export]
 macro_rules! parameter {
-    ($($parameter:ty),+) => {
+    (with_effects: $($parameter:ty),+) => {
         $(::cucumber::codegen::submit! { $crate::phrase::ParameterType::of::<$parameter>() })+
+    };
+    ($($parameter:ty),+) => {
+        $crate::parameter!(with_effects: $($parameter),+);
+        $(impl $crate::phrase::Argument for $parameter {})+
     };
 }
 
-parameter!(Within, Count, Percent, NodeRef);
+parameter!(Within, Count, Percent);
+parameter!(with_effects: NodeRef);
 
 /// A length of time, such as `500 ms`, `1.5 seconds`, `10 seconds` or `1 minute`.
 #[derive(Debug, Clone, Copy, PartialEq, Parameter)]

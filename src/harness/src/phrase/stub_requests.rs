@@ -9,7 +9,7 @@ use trellis_requests::StubRequest;
 use super::{Argument, ConditionText, Meaning, RequestText, parsed, require};
 use crate::parameter;
 
-parameter!(StubRequests);
+parameter!(with_effects: StubRequests);
 
 /// The requests to which a stub gives a response.
 ///

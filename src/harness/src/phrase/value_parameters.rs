@@ -13,7 +13,8 @@ use trellis_watch::Quantifier;
 use super::{Argument, Effect, Effects, Meaning, NodeRef, Reads, Template, unescape};
 use crate::parameter;
 
-parameter!(NodesRef, ValueText, ConditionText, RequestText, StatusCode);
+parameter!(StatusCode);
+parameter!(with_effects: NodesRef, ValueText, ConditionText, RequestText);
 
 /// The nodes that a claim is about, such as `every node`, `at least 2 nodes` or `NODE_1`.
 /// You can also write `no node`, `exactly 2 nodes`, `at most 2 nodes`, `a majority of the nodes`, or any form of `{node}`.
@@ -134,8 +135,6 @@ impl StatusCode {
         Ok(self.number)
     }
 }
-
-impl Argument for StatusCode {}
 
 /// A text with samples for its tags, parsed when the check first needs it.
 type Sample<T> = OnceLock<Result<T, String>>;

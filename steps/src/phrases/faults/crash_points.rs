@@ -15,7 +15,6 @@ use trellis_harness::{
         Effect::{self, Does, DoesToAll},
         NodeRef, Position, Template, Topic, Within, require, unescape,
     },
-    plain_argument,
     world::{TrellisWorld, member_nodes},
 };
 use trellis_macros::phrase;
@@ -56,8 +55,6 @@ pub(crate) struct Ending(Option<Outcome>);
     regex = "(?:before|after|while) it (?:next )?[a-z]+ (?:\"[^\"]*\"|'[^']*')(?: for the \\d+(?:st|nd|rd|th) time)?(?: within \\d+(?:\\.\\d+)?\\s?[a-z]+)?"
 )]
 pub(crate) struct Point(CrashPoint, Option<Duration>);
-
-plain_argument!(Ending, Point);
 
 const PHRASE: Declaration = Topic::Faults.phrase();
 

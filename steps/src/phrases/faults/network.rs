@@ -18,7 +18,6 @@ use trellis_harness::{
         Effect::{self, Does, Ends, Isolates, Partitions},
         Groups, NodeRef, Percent, Position, Reach, Topic, Within, does_to_each,
     },
-    plain_argument,
     world::{TrellisWorld, managed_nodes},
 };
 use trellis_macros::phrase;
@@ -44,8 +43,6 @@ impl std::str::FromStr for RateText {
 
 const FAULT: Companion = Companion(&["I isolate", "I partition", "I cut the link", "the links of"]);
 const CUT: Companion = Companion(&["I cut the link"]);
-
-plain_argument!(RateText);
 
 const PHRASE: Declaration = Topic::Faults.phrase().reaches(Reach::AllClusters);
 

@@ -13,7 +13,6 @@ use trellis_harness::{
         Effect::{Does, DoesToAll, Ends},
         NodeRef, Position, Topic, Within,
     },
-    plain_argument,
     world::{TrellisWorld, member_nodes},
 };
 use trellis_macros::phrase;
@@ -68,8 +67,6 @@ impl FromStr for Outcome {
         }
     }
 }
-
-plain_argument!(Outcome);
 
 const PHRASE: Declaration = Topic::Faults.phrase();
 

@@ -8,7 +8,6 @@ use trellis_domain::NodeName;
 use trellis_harness::{
     parameter,
     phrase::{Declaration, Effect, NodeRef, RandomFaults, Topic, Within},
-    plain_argument,
     world::TrellisWorld,
 };
 use trellis_macros::phrase;
@@ -54,8 +53,6 @@ impl FromStr for NodeNames {
             .map(Self)
     }
 }
-
-plain_argument!(FaultKinds, NodeNames);
 
 const PHRASE: Declaration = Topic::Faults.phrase();
 

@@ -6,7 +6,6 @@ use cucumber::Parameter;
 use trellis_harness::{
     parameter,
     phrase::{Companion, Count, Declaration, Position, StepRole, Topic, Within, require},
-    plain_argument,
     world::{Extension, TrellisWorld, Verdict},
 };
 use trellis_macros::phrase;
@@ -48,8 +47,6 @@ pub(super) const JUDGEMENT: Companion = Companion(&[
     "the logs are consistent",
     "no acknowledged write is lost",
 ]);
-
-plain_argument!(AnomalyName);
 
 const PHRASE: Declaration = Topic::KeyValue.phrase().needs_kv(&[KvFeature::Clients]);
 

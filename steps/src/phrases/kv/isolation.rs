@@ -6,7 +6,6 @@ use cucumber::Parameter;
 use trellis_harness::{
     parameter,
     phrase::{Companion, Count, Declaration, Position, StepRole, Topic},
-    plain_argument,
     world::{TrellisWorld, Verdict},
 };
 use trellis_macros::phrase;
@@ -35,8 +34,6 @@ impl FromStr for IsolationName {
 }
 
 const TRANSACTIONS: Companion = Companion(&["{count} clients keep running transactions"]);
-
-plain_argument!(IsolationName);
 
 const PHRASE: Declaration = Topic::KeyValue
     .phrase()

@@ -7,7 +7,6 @@ use trellis_domain::{KindName, NameError, NodeName, NodeState, Operation};
 use trellis_harness::{
     parameter,
     phrase::{Declaration, Effect, KindRef, NodeRef, SnapshotEffect, Topic, does_to_each},
-    plain_argument,
     world::{TrellisWorld, managed_nodes},
 };
 use trellis_macros::phrase;
@@ -94,8 +93,6 @@ impl NodeList {
         Ok(names)
     }
 }
-
-plain_argument!(NodeList);
 
 const PHRASE: Declaration = Topic::Lifecycle.phrase();
 

@@ -11,7 +11,6 @@ use trellis_harness::{
         Effect::{Does, Isolates, OnPort, Partitions},
         NodeRef, Percent, Reach, Topic, Within,
     },
-    plain_argument,
     world::TrellisWorld,
 };
 use trellis_macros::phrase;
@@ -34,8 +33,6 @@ impl FromStr for PortName {
         text.trim_matches('"').parse().map(Self)
     }
 }
-
-plain_argument!(PortName);
 
 const PHRASE: Declaration = Topic::Faults
     .phrase()
