@@ -10,7 +10,7 @@ use trellis_harness::{
         Effect::{Capacity, Configures, Describes, Founds, Overrides, Uses},
         NodeRef, Template, Topic, Within, already_in_cluster, parsed, require,
     },
-    world::{Draft, TrellisWorld, Verdict, describe_nodes, names::ValueState},
+    world::{Draft, TrellisWorld, Verdict, describe_nodes},
 };
 use trellis_macros::phrase;
 use trellis_runtime::Cluster;
@@ -78,7 +78,7 @@ fn quorum(world: &mut TrellisWorld, count: Count) -> StepResult {
 #[phrase(effect = Template::plain(&value), effect = Overrides(None, path, value))]
 #[given(expr = "I have user config override {string} as {string}")]
 fn override_all(world: &mut TrellisWorld, path: String, value: String) -> StepResult {
-    let value = world.extension_mut::<ValueState>().fill_override(&value)?;
+    let value = world.value_state().fill_override(&value)?;
     // Allowed while the cluster runs, since it applies to later nodes.
     world.draft.overrides.insert(path, value);
     Ok(())
@@ -105,19 +105,14 @@ fn override_one(
     value: String,
 ) -> StepResult {
     let name = node.named()?;
-    if world
-        .cluster()
-        .is_ok_and(|cluster| cluster.node(&name).is_ok())
+    if let Ok(cluster) = world.cluster()
+        && cluster.node(&name).is_ok()
     {
         return Err(StepError::mistake(already_in_cluster(&name)));
     }
-    let value = world.extension_mut::<ValueState>().fill_override(&value)?;
-    world
-        .draft
-        .node_overrides
-        .entry(name)
-        .or_default()
-        .insert(path, value);
+    let value = world.value_state().fill_override(&value)?;
+    let overrides = world.draft.node_overrides.entry(name).or_default();
+    overrides.insert(path, value);
     Ok(())
 }
 

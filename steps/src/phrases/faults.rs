@@ -9,3 +9,12 @@ pub(crate) mod network;
 mod power;
 mod random;
 pub(crate) mod victims;
+
+use trellis_harness::world::TrellisWorld;
+use trellis_runtime::Fault;
+use trellis_sessions::StepResult;
+
+async fn inject(world: &TrellisWorld, fault: impl Fault) -> StepResult {
+    let injected = fault.inject(world.cluster()?);
+    Ok(world.interruptible(injected).await??)
+}

@@ -15,7 +15,7 @@ use trellis_harness::{
         Effect::{self, AllowsAlarms, Does, DoesToAll, Overrides},
         NodeRef, SnapshotEffect, Template, Topic, Within, require,
     },
-    world::{Draft, TrellisWorld, Verdict, managed_nodes, member_nodes, names::ValueState},
+    world::{Draft, TrellisWorld, Verdict, managed_nodes, member_nodes},
 };
 use trellis_macros::phrase;
 use trellis_runtime::{Cluster, OperationError};
@@ -47,10 +47,7 @@ const PHRASE: Declaration = Topic::Lifecycle.phrase();
 #[phrase(effect = starts(node))]
 #[when(expr = "I start {node}")]
 async fn start(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
-    let name = match node.name() {
-        Some(name) => name.clone(),
-        None => world.resolve(&node).await?,
-    };
+    let name = name_to_start(world, &node).await?;
     start_nodes(world, slice::from_ref(&name)).await?;
     if world.cluster()?.supervision().may_refuse(&name)
         && world.cluster()?.node(&name)?.state.is_down()
@@ -58,6 +55,14 @@ async fn start(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
         return Ok(());
     }
     await_online(world, &name).await
+}
+
+/// Unlike `resolve`, it also takes the name of a node that is not in the cluster yet.
+pub(crate) async fn name_to_start(world: &TrellisWorld, node: &NodeRef) -> StepResult<NodeName> {
+    match node.name() {
+        Some(name) => Ok(name.clone()),
+        None => world.resolve(node).await,
+    }
 }
 
 /// Starts a node that is down, or adds one that the cluster does not have yet.
@@ -118,12 +123,8 @@ async fn stop_nodes(world: &TrellisWorld, nodes: &[NodeName]) -> StepResult {
     let mut members = nodes.to_vec();
     members.retain(|node| !world.is_dependency(node));
     let has_only_dependencies = members.is_empty() && !nodes.is_empty();
-    let Some(label) = world
-        .draft
-        .save_when_stopping
-        .as_ref()
-        .filter(|_| !has_only_dependencies)
-    else {
+    let label = world.draft.save_when_stopping.as_ref();
+    let Some(label) = label.filter(|_| !has_only_dependencies) else {
         cluster.on_all(nodes, stop_one).await?;
         return Ok(());
     };
@@ -236,7 +237,7 @@ async fn restart_with(
     value: String,
 ) -> StepResult {
     let name = world.resolve(&node).await?;
-    let value = world.extension_mut::<ValueState>().fill_override(&value)?;
+    let value = world.value_state().fill_override(&value)?;
     let overrides = BTreeMap::from([(path, value)]);
     world
         .interruptible(world.cluster()?.restart_with(&name, &overrides))
@@ -286,11 +287,8 @@ async fn start_stopped(world: &mut TrellisWorld) -> StepResult {
 #[then(expr = "{node} is running")]
 async fn is_running(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let node = expect_state(world, &node, &NodeState::Running).await?;
-    world.passed(
-        Probes::of(world.cluster()?)
-            .confirm_running(&[node])
-            .await?,
-    )
+    let probes = Probes::of(world.cluster()?);
+    world.passed(probes.confirm_running(&[node]).await?)
 }
 
 /// Asserts that a step has stopped or killed the node, and that it has not been started again.

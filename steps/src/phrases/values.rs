@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use trellis_harness::world::{TrellisWorld, Verdict, names::ValueState};
+use trellis_harness::world::{TrellisWorld, Verdict};
 use trellis_scenario::NodeValues;
 use trellis_sessions::Needs;
 use trellis_watch::Claim;

@@ -78,10 +78,7 @@ async fn record(
     });
     wait.await?;
     let found = found.expect("the wait ends when a block is found");
-    world
-        .attempt
-        .journal
-        .note(format!("{label:?} is block {found} of {name}"));
+    world.note(format!("{label:?} is block {found} of {name}"));
     chain_records(world)?.blocks.insert(label, found);
     Ok(())
 }
@@ -174,7 +171,7 @@ async fn await_reorg(
         .chain()?
         .wait_for_reorg(goal, *within, |it| it.is_to_other_branch() && predicate(it))
         .await?;
-    world.attempt.journal.note(describe_reorg(&reorg));
+    world.note(describe_reorg(&reorg));
     // A reorg is two answers of its node: the heads before and after.
     world.passed(Evidence::new([reorg.node], 2, begun.elapsed())?)
 }

@@ -44,9 +44,7 @@ const PHRASE: Declaration = Topic::Chains.phrase();
 #[given(expr = "deployer is {string}")]
 fn deployer(world: &mut TrellisWorld, name: String) {
     let backend = world.suite.run.backend();
-    world
-        .journal()
-        .note(format!("the deployer {name:?} is the backend {backend}"));
+    world.note(format!("the deployer {name:?} is the backend {backend}"));
 }
 
 /// States that the command line chooses the deployer.
@@ -62,9 +60,7 @@ fn deployer(world: &mut TrellisWorld, name: String) {
 #[given(expr = "we have a CLI deployer specified")]
 fn cli_deployer(world: &mut TrellisWorld) {
     let backend = world.suite.run.backend();
-    world
-        .journal()
-        .note(format!("the deployer is the backend {backend}"));
+    world.note(format!("the deployer is the backend {backend}"));
 }
 
 /// Declares a scenario with this many nodes, which all connect to the first node.

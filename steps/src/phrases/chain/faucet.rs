@@ -50,12 +50,7 @@ fn faucet_with_user(
         user: settings.cell(&user)?.text().to_owned(),
         password,
     };
-    let faucet = FaucetEndpoint {
-        endpoint: endpoint(settings.cell(&url)?.text())?,
-        credential: Some(credential),
-    };
-    world.add_extension(faucet);
-    Ok(())
+    add_faucet(world, &url, Some(credential))
 }
 
 /// Sets the URL of a faucet that needs no credentials.
@@ -67,18 +62,18 @@ fn faucet_with_user(
 #[phrase]
 #[given(expr = "I have a faucet with URL {string}")]
 fn faucet(world: &mut TrellisWorld, url: String) -> StepResult {
-    let faucet = FaucetEndpoint {
-        endpoint: endpoint(world.suite.settings.cell(&url)?.text())?,
-        credential: None,
-    };
-    world.add_extension(faucet);
-    Ok(())
+    add_faucet(world, &url, None)
 }
 
 /// A URL that may be printed; one with a password is refused.
-fn endpoint(url: &str) -> StepResult<Endpoint> {
+fn add_faucet(world: &mut TrellisWorld, url: &str, credential: Option<Credential>) -> StepResult {
     let name = "faucet".parse().expect("faucet is an endpoint name");
-    Ok(Endpoint::new(name, url)?)
+    let endpoint = Endpoint::new(name, world.suite.settings.cell(url)?.text())?;
+    world.add_extension(FaucetEndpoint {
+        endpoint,
+        credential,
+    });
+    Ok(())
 }
 
 /// Requests funds for the wallet this many times, one request after the other.
@@ -149,12 +144,8 @@ async fn request(world: &TrellisWorld, rounds: usize, wallets: Wallets) -> StepR
             let request = faucet.request(url, endpoint.credential.as_ref(), &wallet.owner);
             let request = timeout(ANSWER_WITHIN, request);
             let context = format!("round {round} of {rounds}, the faucet at {url} for {name}");
-            let late = |_| {
-                Err(StepError::environment(format!(
-                    "no answer within {ANSWER_WITHIN:?}"
-                )))
-            };
-            let funded = world.interruptible(request).await?.unwrap_or_else(late);
+            let late = |_| StepError::environment(format!("no answer within {ANSWER_WITHIN:?}"));
+            let funded = world.interruptible(request).await?.map_err(late).flatten();
             funded.map_err(|error| error.within(context))?;
         }
     }

@@ -15,7 +15,7 @@ use trellis_sessions::{StepError, StepResult, chain::ChainFeature};
 
 use super::wallets::Wallets;
 use crate::phrases::values::{
-    load::{LOAD, SENDING, Sending, check_aim, checked_rate},
+    load::{self, LOAD, Responses::Name, SENDING, check_aim, checked_rate},
     outgoing::body,
 };
 
@@ -78,11 +78,7 @@ async fn keep_naming(
     rate: Count,
     value: ValueText,
 ) -> StepResult {
-    let sending = Sending {
-        transaction: Some(value),
-        ..Sending::default()
-    };
-    sending.start(world, &request, rate).await
+    load::start(world, &request, rate, None, None, Name(value)).await
 }
 
 /// Starts load with a body, whose responses have the ids of transactions.
@@ -109,12 +105,7 @@ async fn keep_naming_with_body(
     value: ValueText,
     step: &Step,
 ) -> StepResult {
-    let sending = Sending {
-        body: Some(step),
-        transaction: Some(value),
-        ..Sending::default()
-    };
-    sending.start(world, &request, rate).await
+    load::start(world, &request, rate, None, Some(step), Name(value)).await
 }
 
 /// Starts load on a single node or on one kind, whose responses have the ids of transactions.
@@ -138,12 +129,7 @@ async fn keep_naming_on(
     nodes: NodesRef,
     value: ValueText,
 ) -> StepResult {
-    let sending = Sending {
-        nodes: Some(nodes),
-        transaction: Some(value),
-        ..Sending::default()
-    };
-    sending.start(world, &request, rate).await
+    load::start(world, &request, rate, Some(nodes), None, Name(value)).await
 }
 
 /// Starts load with a body on a single node or on one kind, whose responses have the ids of transactions.
@@ -172,13 +158,7 @@ async fn keep_naming_with_body_on(
     value: ValueText,
     step: &Step,
 ) -> StepResult {
-    let sending = Sending {
-        nodes: Some(nodes),
-        body: Some(step),
-        transaction: Some(value),
-        ..Sending::default()
-    };
-    sending.start(world, &request, rate).await
+    load::start(world, &request, rate, Some(nodes), Some(step), Name(value)).await
 }
 
 /// Waits until this many transactions have become final on some node during this step.

@@ -49,7 +49,7 @@ async fn has_peers(
     });
     let seen = || {
         let latest = peers.latest();
-        latest.map_or_else(String::new, |seen| describe_peers(&seen.snapshot))
+        latest.map_or_default(|seen| describe_peers(&seen.snapshot))
     };
     let waited = world
         .watched(Needs::node(&name), &goal, *within, seen, wait)
@@ -318,12 +318,8 @@ async fn await_lib(world: &TrellisWorld, height: u64, within: Within) -> Verdict
         shared.is_some_and(|shared| shared.height >= height)
     };
     let chain = world.chain()?;
-    world.passed(
-        chain
-            .confirm(Witnesses::All, &goal, *within, shared)
-            .await
-            .map_err(doubting(chain, None, lacks_final))?,
-    )
+    let confirmed = chain.confirm(Witnesses::All, &goal, *within, shared).await;
+    world.passed(confirmed.map_err(doubting(chain, None, lacks_final))?)
 }
 
 /// Prints and records the state of the chain on every running node, both as Trellis observes it and as the node reports it.
@@ -386,12 +382,9 @@ async fn lib_of(world: &mut TrellisWorld, node: NodeRef, height: u64) -> Verdict
         )),
         None => Some(format!("the LIB of {name} is unknown")),
     };
-    let checked = world.chain()?.confirm_now(Witnesses::node(&name), problem);
-    world.passed(
-        checked
-            .await
-            .map_err(doubting(world.chain()?, Some(&name), lacks_final))?,
-    )
+    let chain = world.chain()?;
+    let checked = chain.confirm_now(Witnesses::node(&name), problem).await;
+    world.passed(checked.map_err(doubting(chain, Some(&name), lacks_final))?)
 }
 
 /// Makes a violation inconclusive if the last answer of `node`, or of any node, `lacks` what the claim is about.
@@ -415,9 +408,6 @@ pub(super) fn doubting(
 }
 
 fn lacks_final(node: &NodeView) -> bool {
-    node.current_final().is_none()
-        && node
-            .reported
-            .as_ref()
-            .is_some_and(|it| it.finalised != Head::NOTHING_FINAL)
+    let reports_one = |head: &Head| head.finalised != Head::NOTHING_FINAL;
+    node.current_final().is_none() && node.reported.as_ref().is_some_and(reports_one)
 }

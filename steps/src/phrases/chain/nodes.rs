@@ -76,17 +76,13 @@ struct WalletNode {
 /// The rows of the table; a node has one row for each of its wallets.
 fn wallet_nodes(step: &Step) -> Result<Vec<WalletNode>, String> {
     let row = |[name, account, wallet, connected]: &[String; 4]| {
-        let peers = connected
-            .split(',')
-            .map(str::trim)
-            .filter(|peer| !peer.is_empty());
+        let peers = connected.split(',').map(str::trim);
+        let peers = peers.filter(|peer| !peer.is_empty());
         let peers = peers.map(|peer| cell(WALLETS[3], peer));
-        let account = Some(account.as_str()).filter(|account| !account.is_empty());
+        let account = (!account.is_empty()).then(|| cell(WALLETS[1], account));
         Ok(WalletNode {
             name: cell(WALLETS[0], name)?,
-            account: account
-                .map(|account| cell(WALLETS[1], account))
-                .transpose()?,
+            account: account.transpose()?,
             wallet: wallet.clone(),
             connected_to: peers.collect::<Result<_, String>>()?,
         })
@@ -309,14 +305,8 @@ async fn join_again(world: &mut TrellisWorld) -> StepResult {
     chain.note_refusals(false);
     for node in chain.running() {
         let acceptance = chain.deployment().refuse_peers(&node, &[]);
-        change_peers(
-            world,
-            "rejoin",
-            node.name(),
-            "accepts all peers",
-            acceptance,
-        )
-        .await?;
+        let result = "accepts all peers";
+        change_peers(world, "rejoin", node.name(), result, acceptance).await?;
     }
     Ok(())
 }

@@ -82,18 +82,13 @@ async fn local_public_chain(world: &mut TrellisWorld, count: Count, blocks: u32)
     public.attempt.title = format!("public chain of {}", world.attempt.title);
     public.draft.chain = options;
     // The genesis also funds the nodes of the scenario.
-    public
-        .attempt
-        .plan
-        .nodes
-        .clone_from(&world.attempt.plan.nodes);
+    let planned = &world.attempt.plan.nodes;
+    public.attempt.plan.nodes.clone_from(planned);
     let public = world.public_chain.insert(Box::new(public));
     let names: Vec<NodeName> = (1..=*count).map(peer_name).collect();
     public.boot(names).await?;
-    let (cluster, deployment) = (
-        public.cluster()?.clone(),
-        Arc::clone(public.chain()?.deployment()),
-    );
+    let cluster = public.cluster()?.clone();
+    let deployment = Arc::clone(public.chain()?.deployment());
     let first = peer_name(1);
     if deployment.mines_on_request() || !deployment.makes_blocks(&cluster.node(&first)?).await? {
         public
@@ -111,12 +106,8 @@ async fn local_public_chain(world: &mut TrellisWorld, count: Count, blocks: u32)
     options.existing_deployment = deployment.shared_settings(cluster.id());
     // The shared settings contain them.
     options.deployment_overrides.clear();
-    for node in cluster
-        .running()
-        .into_iter()
-        .filter(|it| deployment.serves(it))
-    {
-        options.initial_peers.push(deployment.peer_address(&node)?);
+    for node in cluster.running().iter().filter(|it| deployment.serves(it)) {
+        options.initial_peers.push(deployment.peer_address(node)?);
     }
     Ok(())
 }

@@ -140,10 +140,8 @@ pub(super) async fn await_starting(world: &mut TrellisWorld, within: Duration) -
         let late = |_| StepError::violation(format!("{name} did not come up within {within:?}"));
         if wait.await?.map_err(late)?.is_err() {
             // The start has failed, and its task has the error.
-            let tasks = world
-                .running_mut()?
-                .starting
-                .extract_if(.., |(node, _)| *node == name);
+            let starting = &mut world.running_mut()?.starting;
+            let tasks = starting.extract_if(.., |(node, _)| *node == name);
             for (_, task) in tasks.collect::<Vec<_>>() {
                 world.interruptible(task).await???;
             }

@@ -6,7 +6,7 @@ mod inclusion;
 mod named;
 
 use cucumber::gherkin::Step;
-use trellis_chain::{Owner, SourceError};
+use trellis_chain::SourceError;
 use trellis_domain::{NodeName, Operation};
 use trellis_harness::{
     phrase::{
@@ -64,7 +64,7 @@ async fn send(
 ) -> StepResult {
     let (from, to) = (wallet(world, &from).await?, wallet(world, &to).await?);
     for number in 1..=count {
-        let sent = pay(world, &from, &[(to.owner.clone(), value)]).await;
+        let sent = pay(world, FeeTerms::default(), &from, &to, 1, value).await;
         sent.map_err(|error| error.within(format!("transaction {number} of {count}")))?;
     }
     Ok(())
@@ -87,7 +87,7 @@ async fn send_outputs(
     to: String,
 ) -> StepResult {
     let (from, to) = (wallet(world, &from).await?, wallet(world, &to).await?);
-    pay(world, &from, &vec![(to.owner, value); outputs]).await
+    pay(world, FeeTerms::default(), &from, &to, outputs, value).await
 }
 
 /// Submits one transaction in which a wallet pays several outputs of the same value to itself.
@@ -99,7 +99,7 @@ async fn send_outputs(
 #[when(expr = "I do a coin split for {string} of {int} UTXOs valued at {int} LGO tokens each")]
 async fn split(world: &mut TrellisWorld, name: String, outputs: usize, value: u64) -> StepResult {
     let wallet = wallet(world, &name).await?;
-    split_coins(world, &wallet, outputs, value).await
+    pay(world, FeeTerms::default(), &wallet, &wallet, outputs, value).await
 }
 
 /// Submits this many coin splits for every user wallet.
@@ -121,7 +121,7 @@ async fn split_all(
     let wallets = Wallets::User.open(world).await?;
     for _ in 0..count {
         for wallet in &wallets {
-            split_coins(world, wallet, outputs, value).await?;
+            pay(world, FeeTerms::default(), wallet, wallet, outputs, value).await?;
         }
     }
     Ok(())
@@ -143,7 +143,8 @@ async fn split_all(
 async fn inscribe(world: &mut TrellisWorld, alias: String, kib: usize, from: String) -> StepResult {
     let wallet = wallet(world, &from).await?;
     let bytes: Vec<u8> = alias.bytes().cycle().take(kib * KIB).collect();
-    let built = build(world, &wallet, Payload::Inscription(&bytes)).await?;
+    let payload = Payload::Inscription(&bytes);
+    let built = build(world, FeeTerms::default(), &wallet, payload).await?;
     record(world, alias.clone(), &built, Some(from))?;
     submit(world, &wallet, &built, &alias).await
 }
@@ -262,7 +263,7 @@ async fn try_submit_invalid(world: &mut TrellisWorld, alias: String, node: NodeR
     match try_invalid(world, &alias, &name).await? {
         Err(error) if !fees::is_misdirected(&error) => {
             let text = format!("{name} did not accept the invalid transaction {alias:?}: {error}");
-            world.attempt.journal.note(text);
+            world.note(text);
             Ok(())
         }
         answer => fees::note_answer(world, &name, &alias, answer),
@@ -303,39 +304,22 @@ async fn invalid(chain: &ChainSession, node: &NodeName) -> StepResult<BuiltTrans
         .await
 }
 
-async fn split_coins(
-    world: &TrellisWorld,
-    wallet: &WalletView,
-    outputs: usize,
-    value: u64,
-) -> StepResult {
-    pay(world, wallet, &vec![(wallet.owner.clone(), value); outputs]).await
-}
-
-async fn pay(world: &TrellisWorld, from: &WalletView, outputs: &[(Owner, u64)]) -> StepResult {
-    pay_on(world, FeeTerms::default(), from, outputs).await
-}
-
-pub(super) async fn pay_on(
+/// Submits one transaction with `outputs` outputs of `value` each.
+pub(super) async fn pay(
     world: &TrellisWorld,
     terms: FeeTerms,
     from: &WalletView,
-    outputs: &[(Owner, u64)],
+    to: &WalletView,
+    outputs: usize,
+    value: u64,
 ) -> StepResult {
-    let built = build_on(world, terms, from, Payload::Payment(outputs)).await?;
+    let outputs = vec![(to.owner.clone(), value); outputs];
+    let built = build(world, terms, from, Payload::Payment(&outputs)).await?;
     let submitted = world.chain()?.submit(from, &built);
     world.interruptible(submitted).await?
 }
 
 async fn build(
-    world: &TrellisWorld,
-    wallet: &WalletView,
-    payload: Payload<'_>,
-) -> StepResult<BuiltTransaction> {
-    build_on(world, FeeTerms::default(), wallet, payload).await
-}
-
-async fn build_on(
     world: &TrellisWorld,
     terms: FeeTerms,
     wallet: &WalletView,
@@ -359,8 +343,8 @@ async fn prepared(
     to: &str,
 ) -> StepResult<(WalletView, BuiltTransaction)> {
     let (wallet, to) = (wallet(world, &from).await?, wallet(world, to).await?);
-    let outputs = [(to.owner, value)];
-    let built = build(world, &wallet, Payload::Payment(&outputs)).await?;
+    let payload = Payload::Payment(&[(to.owner, value)]);
+    let built = build(world, FeeTerms::default(), &wallet, payload).await?;
     record(world, alias, &built, Some(from))?;
     Ok((wallet, built))
 }

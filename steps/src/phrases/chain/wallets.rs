@@ -323,13 +323,8 @@ async fn fees_equal(world: &mut TrellisWorld) -> Verdict {
         all_included.then(|| "all submitted transactions are in blocks".to_owned())
     };
     let has_paid = |wallet: &Wallet| had.checked_sub(wallet.balance()) == Some(fees);
-    let paid = chain.confirm_wallets(
-        stall,
-        &goal,
-        chain.included_within(),
-        slice::from_ref(&account),
-        has_paid,
-    );
+    let within = chain.included_within();
+    let paid = chain.confirm_wallets(stall, &goal, within, slice::from_ref(&account), has_paid);
     world.passed(paid.await?)
 }
 

@@ -14,7 +14,7 @@ use trellis_sessions::{
 };
 
 use super::{
-    transactions::pay_on,
+    transactions::pay,
     wallets::{Wallets, settled},
 };
 
@@ -200,12 +200,8 @@ pub(super) async fn perform(
     let wallets = &wallets.open(world).await?;
     let session = world.chain()?;
     // Each transaction may need the change of the one before.
-    let blocks = cycle
-        .payments
-        .0
-        .saturating_add(1)
-        .saturating_mul(cycles)
-        .saturating_mul(wallets.len());
+    let of_wallet = cycle.payments.0.saturating_add(1).saturating_mul(cycles);
+    let blocks = of_wallet.saturating_mul(wallets.len());
     let blocks = u32::try_from(blocks)
         .unwrap_or(u32::MAX)
         .saturating_add(session.final_depth());
@@ -220,23 +216,18 @@ pub(super) async fn perform(
             let done = perform_cycle(world, wallets, cycle).await;
             done.map_err(|error| error.within(format!("cycle {number} of {cycles}")))?;
         }
-        let chain = world.chain()?;
-        let is_settled = settled(world);
         // Each group may have a chain of its own.
-        for wallet in wallets.iter().filter(|it| !it.group.is_empty()) {
-            let settled = chain.wait_for_transactions(Some(wallet), "settled", within, is_settled);
+        let grouped = wallets.iter().filter(|it| !it.group.is_empty()).map(Some);
+        let others = wallets.iter().any(|it| it.group.is_empty()).then_some(None);
+        for wallet in grouped.chain(others) {
+            let settled = session.wait_for_transactions(wallet, "settled", within, settled(world));
             settled.await?;
-        }
-        if wallets.iter().any(|it| it.group.is_empty()) {
-            chain
-                .wait_for_transactions(None, "settled", within, is_settled)
-                .await?;
         }
         Ok(())
     };
     let done = timeout(within, work).await;
     done.unwrap_or_else(|_| {
-        let wallets = world.chain()?.describe_wallets(wallets);
+        let wallets = session.describe_wallets(wallets);
         let text = format!("not done within {within:?}\n{wallets}");
         Err(Absent::Payments.blame(session, StepError::violation(text)))
     })
@@ -247,22 +238,16 @@ async fn perform_cycle(world: &TrellisWorld, wallets: &[WalletView], cycle: Cycl
         headroom_epochs: cycle.headroom_epochs.into(),
         ..FeeTerms::default()
     };
-    for wallet in wallets {
-        if let Some((outputs, value)) = cycle.split {
-            pay_on(
-                world,
-                terms,
-                wallet,
-                &vec![(wallet.owner.clone(), value); outputs],
-            )
-            .await?;
+    if let Some((outputs, value)) = cycle.split {
+        for wallet in wallets {
+            pay(world, terms, wallet, wallet, outputs, value).await?;
         }
     }
     let (transactions, value) = cycle.payments;
     let next = wallets.iter().cycle().skip(1);
     for (from, to) in wallets.iter().zip(next) {
         for _ in 0..transactions {
-            pay_on(world, terms, from, &[(to.owner.clone(), value)]).await?;
+            pay(world, terms, from, to, 1, value).await?;
         }
     }
     Ok(())

@@ -17,7 +17,7 @@ use trellis_sessions::{StepError, StepResult};
 
 use crate::phrases::{
     chain::await_online,
-    lifecycle::{NodeList, start_nodes, starts},
+    lifecycle::{NodeList, name_to_start, start_nodes, starts},
 };
 
 const PHRASE: Declaration = Topic::Cluster.phrase();
@@ -40,7 +40,7 @@ fn names_of(kinds: &KindList) -> Result<Vec<NodeName>, String> {
 #[given(expr = "a cluster of {node_kinds} node(s)")]
 async fn cluster(world: &mut TrellisWorld, kinds: KindList) -> StepResult {
     world.replace_cluster().await?;
-    let names = Draft::checked_names(kinds.0.nodes()).map_err(StepError::mistake)?;
+    let names = names_of(&kinds).map_err(StepError::mistake)?;
     let draft = world.draft()?;
     draft.only_named_peers = false;
     draft.kinds = kinds.0.assign(names.clone());
@@ -57,15 +57,9 @@ async fn cluster(world: &mut TrellisWorld, kinds: KindList) -> StepResult {
 #[phrase(effect = starts(node.clone()), effect = KindEffect::Starts(node, kind.0))]
 #[when(expr = "I start {node} as {node_kind}")]
 async fn start_as(world: &mut TrellisWorld, node: NodeRef, kind: KindRef) -> StepResult {
-    let name = match node.name() {
-        Some(name) => name.clone(),
-        None => world.resolve(&node).await?,
-    };
-    if let Some(cluster) = world
-        .cluster()
-        .ok()
-        .cloned()
-        .filter(|it| it.node(&name).is_ok())
+    let name = name_to_start(world, &node).await?;
+    if let Ok(cluster) = world.cluster()
+        && cluster.node(&name).is_ok()
     {
         let permit = cluster.permit(&name, Operation::Start)?;
         if permit.node().kind.as_ref() != Some(&kind.0) {

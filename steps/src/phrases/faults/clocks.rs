@@ -9,7 +9,7 @@ use trellis_harness::{
     world::TrellisWorld,
 };
 use trellis_macros::phrase;
-use trellis_runtime::{CallFault, Fault as _};
+use trellis_runtime::CallFault;
 use trellis_sessions::{StepError, StepResult};
 
 /// About 45 years, so that no clock shows a time before 1970.
@@ -69,8 +69,9 @@ async fn behind(world: &mut TrellisWorld, node: NodeRef, by: Within) -> StepResu
 #[when(expr = "I correct the clock of {node}")]
 async fn correct(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
+    let supervision = world.cluster()?.supervision();
     Ok(world
-        .interruptible(world.cluster()?.supervision().correct_clock(&name))
+        .interruptible(supervision.correct_clock(&name))
         .await??)
 }
 
@@ -80,11 +81,7 @@ async fn set(
     by: Within,
     fault: fn(NodeName, Duration) -> CallFault,
 ) -> StepResult {
-    let fault = fault(
-        world.resolve(node).await?,
-        offset(by).map_err(StepError::mistake)?,
-    );
-    Ok(world
-        .interruptible(fault.inject(world.cluster()?))
-        .await??)
+    let name = world.resolve(node).await?;
+    let offset = offset(by).map_err(StepError::mistake)?;
+    super::inject(world, fault(name, offset)).await
 }

@@ -7,7 +7,7 @@ use cucumber::Parameter;
 use regex::regex;
 use trellis_bootstrap::{CrashPoint, FileCall, FilePattern};
 use trellis_clock::{Instant, timeout};
-use trellis_domain::{NodeName, Operation, VerdictKind};
+use trellis_domain::{NodeName, Operation};
 use trellis_harness::{
     parameter,
     phrase::{
@@ -18,7 +18,7 @@ use trellis_harness::{
     world::{TrellisWorld, member_nodes},
 };
 use trellis_macros::phrase;
-use trellis_runtime::{AimedFault, Crash, Fault as _};
+use trellis_runtime::{AimedFault, Crash};
 use trellis_sessions::{
     Needs, StepError, StepResult,
     kv::{KvFeature, ReplicaView},
@@ -29,7 +29,9 @@ use super::{
     power::{Outcome, SYNC_FAULT, delay},
     victims::name_victims,
 };
-use crate::phrases::{lifecycle::check_log_text, values::background::confirm_commands_to};
+use crate::phrases::{
+    lifecycle::check_log_text, values::background::confirm_commands_to, without_blame,
+};
 
 const ARMING: Companion = Companion(&[".. will be killed before ..", ".. will lose power .."]);
 
@@ -274,10 +276,7 @@ async fn crash_leader_within(
     let is_new = |view: &ReplicaView| view.leader.is_some() && view.leader != last;
     let view = kv.wait_for(Needs::AnyNode, "a new leader", *within, is_new);
     // This step claims nothing.
-    let view = view.await.map_err(|error| match error.kind() {
-        Some(VerdictKind::Violation) => error.with_kind(VerdictKind::Inconclusive),
-        _ => error,
-    })?;
+    let view = view.await.map_err(without_blame)?;
     let leader = view.leader.expect("the wait was for a leader");
     crash_now(world, &leader, ending).await
 }
@@ -324,10 +323,7 @@ async fn aimed(
 }
 
 async fn inject(world: &TrellisWorld, fault: AimedFault, point: &Point) -> StepResult {
-    let fault = fault.within(point.1.unwrap_or(AimedFault::WITHIN));
-    Ok(world
-        .interruptible(fault.inject(world.cluster()?))
-        .await??)
+    super::inject(world, fault.within(point.1.unwrap_or(AimedFault::WITHIN))).await
 }
 
 async fn crash_now(world: &TrellisWorld, name: &NodeName, ending: Ending) -> StepResult {

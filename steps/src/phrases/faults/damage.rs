@@ -103,9 +103,6 @@ fn may_refuse(world: &mut TrellisWorld) {
 
 async fn damage(world: &TrellisWorld, node: &NodeRef, damage: Damage) -> StepResult {
     let name = world.resolve(node).await?;
-    Ok(world
-        .cluster()?
-        .supervision()
-        .damage(&name, &damage, world.seed())
-        .await?)
+    let supervision = world.cluster()?.supervision();
+    Ok(supervision.damage(&name, &damage, world.seed()).await?)
 }

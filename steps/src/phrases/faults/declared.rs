@@ -25,9 +25,7 @@ const PHRASE: Declaration = Topic::Faults.phrase();
 #[when(expr = "I inject {word} on {node}")]
 async fn inject(world: &mut TrellisWorld, name: String, node: NodeRef) -> StepResult {
     let fault = DeclaredFault::of(name, world.resolve(&node).await?);
-    Ok(world
-        .interruptible(fault.inject(world.cluster()?))
-        .await??)
+    super::inject(world, fault).await
 }
 
 /// Sends the `heal` request of a declared fault to the node.

@@ -25,6 +25,8 @@ use trellis_network::{Impairment, Loss, NetworkFault, Rate};
 use trellis_runtime::Fault as _;
 use trellis_sessions::{StepError, StepResult};
 
+use super::inject;
+
 parameter!(RateText);
 
 /// A bandwidth, such as `10 Mbit/s`, `500 kbit/s`, `1.5 MB/s` or `64 KiB/s`.
@@ -87,7 +89,7 @@ fn delay(delay: Within, jitter: Duration) -> Result<Impairment, String> {
 #[when(expr = "I isolate {node}")]
 async fn isolate(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let name = world.resolve(&node).await?;
-    disturb(world, NetworkFault::Isolate(name.clone())).await?;
+    inject(world, NetworkFault::Isolate(name.clone())).await?;
     world.attempt.steps.isolated = Some(name);
     Ok(())
 }
@@ -108,7 +110,7 @@ async fn isolate(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
 #[phrase(counts_as(&[FAULT]), effect = partitions(step)?, effect = Partitions)]
 #[when(expr = "I partition the network into:")]
 async fn partition(world: &mut TrellisWorld, step: &Step) -> StepResult {
-    disturb(world, partition_of(world, step).await?).await
+    inject(world, partition_of(world, step).await?).await
 }
 
 async fn partition_of(world: &TrellisWorld, step: &Step) -> StepResult<NetworkFault> {
@@ -139,7 +141,7 @@ async fn partition_of(world: &TrellisWorld, step: &Step) -> StepResult<NetworkFa
 async fn cut(world: &mut TrellisWorld, from: NodeRef, to: NodeRef) -> StepResult {
     let from = world.resolve(&from).await?;
     let to = world.resolve(&to).await?;
-    disturb(world, NetworkFault::Cut { from, to }).await
+    inject(world, NetworkFault::Cut { from, to }).await
 }
 
 /// Delays each packet to and from the node, so a round trip is delayed twice.
@@ -261,11 +263,5 @@ async fn heal(world: &mut TrellisWorld) -> StepResult {
 
 async fn impair(world: &TrellisWorld, node: &NodeRef, impairment: Impairment) -> StepResult {
     let name = world.resolve(node).await?;
-    disturb(world, NetworkFault::Impair(name, impairment)).await
-}
-
-async fn disturb(world: &TrellisWorld, fault: NetworkFault) -> StepResult {
-    Ok(world
-        .interruptible(fault.inject(world.cluster()?))
-        .await??)
+    inject(world, NetworkFault::Impair(name, impairment)).await
 }

@@ -16,7 +16,7 @@ use trellis_harness::{
     world::{TrellisWorld, member_nodes},
 };
 use trellis_macros::phrase;
-use trellis_runtime::{CallFault, Fault as _};
+use trellis_runtime::CallFault;
 use trellis_sessions::{StepError, StepResult};
 
 use crate::phrases::lifecycle::NodeList;
@@ -192,9 +192,7 @@ async fn make_strict(world: &mut TrellisWorld) -> StepResult {
 async fn slow(world: &mut TrellisWorld, node: NodeRef, time: Within) -> StepResult {
     let time = delay(time).map_err(StepError::mistake)?;
     let fault = CallFault::slow_disk(world.resolve(&node).await?, time);
-    Ok(world
-        .interruptible(fault.inject(world.cluster()?))
-        .await??)
+    super::inject(world, fault).await
 }
 
 /// Makes each sync of the node's data fail with "Input/output error".
@@ -209,9 +207,7 @@ async fn slow(world: &mut TrellisWorld, node: NodeRef, time: Within) -> StepResu
 #[when(expr = "the disk of {node} fails to sync")]
 async fn failing(world: &mut TrellisWorld, node: NodeRef) -> StepResult {
     let fault = CallFault::failing_disk(world.resolve(&node).await?);
-    Ok(world
-        .interruptible(fault.inject(world.cluster()?))
-        .await??)
+    super::inject(world, fault).await
 }
 
 /// Makes a slow or failing disk work normally again.

@@ -63,13 +63,11 @@ fn injects(
 ) -> Result<Vec<Effect>, String> {
     Schedule::check(&kinds, *duration)?;
     scope.check(&kinds)?;
-    let effects = scope
-        .operations(&kinds)
-        .into_iter()
-        .map(|(operation, node)| match node {
-            Some(name) => Effect::Does(operation, NodeRef::Named(name.clone())),
-            None => Effect::DoesToAll(operation),
-        });
+    let operations = scope.operations(&kinds).into_iter();
+    let effects = operations.map(|(operation, node)| match node {
+        Some(name) => Effect::Does(operation, NodeRef::Named(name.clone())),
+        None => Effect::DoesToAll(operation),
+    });
     let mut effects: Vec<Effect> = effects.collect();
     let faults = RandomFaults {
         kinds,
@@ -159,10 +157,7 @@ async fn inject_in(
     world.attempt.steps.random += 1;
     let context = world.observations()?.context(world.seed());
     let schedule = scope.draw(&context, source, &kinds.0, *duration)?;
-    let path = world
-        .attempt
-        .folder
-        .join(format!("faults-{}.txt", source + 1));
+    let path = world.folder().join(format!("faults-{}.txt", source + 1));
     let written = tokio::fs::write(&path, schedule.to_string()).await;
     written.map_err(|it| StepError::from(it).within(format!("cannot write {}", path.display())))?;
     let (faults, seed) = (schedule.faults(), world.seed());

@@ -14,7 +14,6 @@ use trellis_harness::{
     world::{TrellisWorld, Victim, member_nodes},
 };
 use trellis_macros::phrase;
-use trellis_report::Fact;
 use trellis_runtime::Excuses;
 use trellis_sessions::{
     StepError, StepResult, Trial,
@@ -149,8 +148,7 @@ fn note_help(world: &TrellisWorld, reason: &str) {
     world.report(&format!(
         "note: {reason}, so its peers can refill the victim"
     ));
-    let fact = Fact::new(HELPED_BY_PEERS, None, true);
-    world.attempt.journal.observe(|| vec![fact]);
+    world.observe(HELPED_BY_PEERS, true);
 }
 
 /// Tells a search how to name each node as a victim: by its role, or else by its name.
@@ -177,7 +175,6 @@ pub(super) fn name_victims(world: &TrellisWorld) -> StepResult {
         };
         victims.insert(node.name().to_string(), victim);
     }
-    let fact = Fact::new(VICTIMS, None, victims);
-    world.attempt.journal.observe(|| vec![fact]);
+    world.observe(VICTIMS, victims);
     Ok(())
 }

@@ -136,12 +136,8 @@ async fn work_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
 )]
 #[then(expr = "{count} more operation(s) succeed(s) within {duration}")]
 async fn more_operations(world: &mut TrellisWorld, count: Count, within: Within) -> Verdict {
-    world.passed(
-        world
-            .kv()?
-            .confirm_operations(*count as u64, *within)
-            .await?,
-    )
+    let confirmed = world.kv()?.confirm_operations(*count as u64, *within);
+    world.passed(confirmed.await?)
 }
 
 /// Asserts that each operation of the clients can have taken effect at a single moment between its call and its response.
@@ -178,12 +174,8 @@ async fn is_linearizable(world: &mut TrellisWorld) -> Verdict {
 #[phrase(counts_as(&[JUDGEMENT]), companions(&[(Position::Earlier, CLIENTS)]))]
 #[then(expr = "the history shows {anomaly}")]
 async fn shows(world: &mut TrellisWorld, anomaly: AnomalyName) -> Verdict {
-    world.passed(
-        world
-            .kv()?
-            .confirm_anomaly(anomaly.0, EVIDENCE_WITHIN)
-            .await?,
-    )
+    let confirmed = world.kv()?.confirm_anomaly(anomaly.0, EVIDENCE_WITHIN);
+    world.passed(confirmed.await?)
 }
 
 #[cfg(test)]

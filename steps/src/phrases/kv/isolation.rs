@@ -11,8 +11,7 @@ use trellis_harness::{
 use trellis_macros::phrase;
 use trellis_sessions::{
     StepResult,
-    kv::KvSession,
-    kv::{ClientKind, Isolation, KvFeature},
+    kv::{ClientKind, Isolation, KvFeature, KvSession},
 };
 
 use super::histories::{CLIENTS, EVIDENCE_WITHIN, JUDGEMENT, start};

@@ -194,7 +194,8 @@ async fn expect_read(
     let node = world.cluster()?.node(&name)?;
     let expected = expected.map(|it| filled(world, it));
     let expected = expected.as_deref();
-    let read = Box::pin(world.kv()?.read_on(&node, key));
+    let kv = world.kv()?;
+    let read = Box::pin(kv.read_on(&node, key));
     let (found, answerer) = world.interruptible(read).await??;
     let text = match (found.as_deref(), expected) {
         (found, _) if found == expected => return world.passed(Evidence::of(&answerer)),
@@ -203,9 +204,7 @@ async fn expect_read(
         (None, _) => format!("nothing on {name}, not {:?}", expected.unwrap_or_default()),
     };
     let headline = format!("key {key:?} reads {text}");
-    Err(world
-        .kv()?
-        .wrong_read(&node, key, found.as_deref(), &headline))
+    Err(kv.wrong_read(&node, key, found.as_deref(), &headline))
 }
 
 /// Asserts that every acknowledged write has been replicated to every running node.
@@ -301,7 +300,7 @@ async fn stop_writing(world: &mut TrellisWorld) -> StepResult {
     world.kv()?.confirm_writer_works().await?;
     let counts = world.kv()?.stop_writing().await.ok_or_else(no_writer)?;
     let (acknowledged, failed) = (counts.acknowledged, counts.failed);
-    world.attempt.journal.note(format!(
+    world.note(format!(
         "stopped writing: {acknowledged} writes acknowledged, {failed} failed"
     ));
     if acknowledged == 0 {
@@ -344,12 +343,9 @@ async fn refused(world: &mut TrellisWorld, within: Within) -> Verdict {
     let kv = world.kv()?;
     let (began, nodes) = (Instant::now(), super::running_nodes(world)?);
     let writes = nodes.iter().map(|node| refusal(kv, node, within));
-    for (node, refusal) in nodes
-        .iter()
-        .zip(world.interruptible(join_all(writes)).await?)
-    {
-        let note = format!("{node} refused a write: {}", refusal?);
-        world.attempt.journal.note(note);
+    let refusals = world.interruptible(join_all(writes)).await?;
+    for (node, refusal) in nodes.iter().zip(refusals) {
+        world.note(format!("{node} refused a write: {}", refusal?));
     }
     let names = nodes.iter().map(NodeHandle::name);
     let evidence = Evidence::new(names, nodes.len() as u64, began.elapsed())?;

@@ -130,10 +130,8 @@ async fn no_leader(world: &mut TrellisWorld, within: Within) -> Verdict {
 async fn is_leader(world: &mut TrellisWorld, node: NodeRef) -> Verdict {
     let (name, seen) = (world.resolve(&node).await?, OnceLock::new());
     let any = |view: &ReplicaView| {
-        view.leader
-            .as_ref()
-            .inspect(|it| _ = seen.set((*it).clone()))
-            .is_some()
+        let leader = view.leader.as_ref();
+        leader.inspect(|it| _ = seen.set((*it).clone())).is_some()
     };
     let evidence = world
         .kv()?
@@ -216,15 +214,8 @@ async fn voters(world: &mut TrellisWorld, count: Count, within: Within) -> Verdi
         view.has_answers_of(&nodes)
             && first.is_some_and(|first| first.len() == *count && sets.all(|set| set == first))
     };
-    wait_with(
-        world,
-        KvFeature::Voters,
-        Needs::AnyNode,
-        &goal,
-        within,
-        &known,
-    )
-    .await
+    let needs = Needs::AnyNode;
+    wait_with(world, KvFeature::Voters, needs, &goal, within, &known).await
 }
 
 async fn wait_for(

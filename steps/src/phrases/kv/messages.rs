@@ -7,8 +7,7 @@ use trellis_harness::{
 use trellis_macros::phrase;
 use trellis_sessions::{
     StepResult,
-    kv::KvSession,
-    kv::{ClientKind, KvFeature},
+    kv::{ClientKind, KvFeature, KvSession},
 };
 
 use super::histories::{CLIENTS, EVIDENCE_WITHIN, JUDGEMENT, start};

@@ -3,16 +3,14 @@
 use std::{ops::RangeInclusive, time::Duration};
 
 use trellis_apps::{LARGEST_VALUE, pad_values};
-use trellis_domain::VerdictKind;
 use trellis_harness::{
     phrase::{Count, Declaration, StepRole, Topic, Within, require},
     world::TrellisWorld,
 };
 use trellis_macros::phrase;
-use trellis_report::Fact;
 use trellis_sessions::{Overwrites, Reach, StepError, StepResult, Trial, kv::KvFeature};
 
-use crate::phrases::values::load::LOAD;
+use crate::phrases::{values::load::LOAD, without_blame};
 
 const KIB: usize = 1024;
 const KIB_MAX: usize = 1024;
@@ -66,10 +64,7 @@ async fn pad(world: &TrellisWorld, sizes: RangeInclusive<usize>) -> StepResult {
     // Otherwise a store that refuses all large values would pass with the small ones.
     let write = kv.put_until_acknowledged(LARGEST_KEY, LARGEST_VALUE);
     let written = kv.complete_within(&goal, LARGEST_WITHIN, write).await;
-    written.map_err(|error| match error.kind() {
-        Some(VerdictKind::Violation) => error.with_kind(VerdictKind::Inconclusive),
-        _ => error,
-    })
+    written.map_err(without_blame)
 }
 
 /// Like `I keep writing`, but about two in five operations change a key that the writer has written before, however old it is.
@@ -122,8 +117,7 @@ async fn write_for(world: &mut TrellisWorld, count: Count, within: Within) -> St
     let has_fault = kv.cluster().timeline().view().open().next().is_some();
     let is_in_vain = acknowledged == 0 && kv.acknowledgements() == of_writer;
     if has_fault && is_in_vain && Trial::current().is_some() {
-        let fact = Fact::new(Reach::NO_WRITES, None, true);
-        world.attempt.journal.observe(|| vec![fact]);
+        world.observe(Reach::NO_WRITES, true);
     }
     world.report(&format!(
         "{acknowledged} of {count} writes were acknowledged"

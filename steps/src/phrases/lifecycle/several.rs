@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use cucumber::Parameter;
-use trellis_domain::{KindName, NameError, NodeName, NodeState, Operation};
+use trellis_domain::{KindName, NameError, NodeHandle, NodeName, NodeState, Operation};
 use trellis_harness::{
     parameter,
     phrase::{Declaration, Effect, KindRef, NodeRef, SnapshotEffect, Topic, does_to_each},
@@ -183,12 +183,8 @@ async fn restart(world: &mut TrellisWorld, nodes: NodeList) -> StepResult {
         NodeList::All(_) => nodes.resolve(world, |_| true).await?,
         NodeList::Named(_) => members.clone(),
     };
-    running.retain(|it| {
-        cluster
-            .of_node(it)
-            .node(it)
-            .is_ok_and(|it| !it.state.is_down())
-    });
+    let is_up = |node: NodeHandle| !node.state.is_down();
+    running.retain(|name| cluster.of_node(name).node(name).is_ok_and(is_up));
     cluster.on_all(&running, stop_one).await?;
     start_again(world, &members).await
 }

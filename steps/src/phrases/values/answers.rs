@@ -12,11 +12,11 @@ use trellis_macros::phrase;
 use trellis_requests::{
     OtherFields, Text, ValueRef, fields_of, first_difference, is_same_in_any_order,
     json::{Value, parse_json, shown},
+    shortened,
 };
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
-    ValueState,
     effects::{check_of_answer, conditions, doc_string},
     last_answer::{
         answer_for_absence, known_value, last_answer, read_rest, unread_answer, value_in_answer,
@@ -167,7 +167,7 @@ fn header_is(world: &mut TrellisWorld, name: String, expected: SearchedText) -> 
 #[then(expr = "the answer is:")]
 async fn answer_is(world: &mut TrellisWorld, step: &Step) -> Verdict {
     let text = step.docstring.as_deref().unwrap_or_default().trim();
-    let state = world.extension_mut::<ValueState>();
+    let state = world.value_state();
     if !text.starts_with(['{', '[']) && state.expected_json(&text.into()).is_err() {
         return check_text(world, Relation::Is, &text.into()).await;
     }
@@ -190,13 +190,9 @@ async fn answer_is(world: &mut TrellisWorld, step: &Step) -> Verdict {
 #[then(expr = "the answer is, in any order:")]
 async fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> Verdict {
     compare_answer(world, step, |expected, found| {
-        let differs = !is_same_in_any_order(found, expected);
-        differs.then(|| {
-            format!(
-                "expected {} in any order; it is {}",
-                shown(expected),
-                shown(found)
-            )
+        (!is_same_in_any_order(found, expected)).then(|| {
+            let (expected, found) = (shown(expected), shown(found));
+            format!("expected {expected} in any order; it is {found}")
         })
     })
     .await
@@ -296,7 +292,7 @@ async fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &Tex
 
 /// The `written` text with its recorded values, and its form for messages, which show no recorded header.
 fn expected_text(world: &mut TrellisWorld, written: &Text) -> StepResult<(String, String)> {
-    let text = world.extension_mut::<ValueState>().fill(written)?;
+    let text = world.value_state().fill(written)?;
     let is_private = text != written.as_str() && is_received(&text);
     let shown = if is_private { "***" } else { &text }.to_owned();
     Ok((text, shown))
@@ -308,9 +304,7 @@ async fn compare_answer(
     difference: fn(&Value, &Value) -> Option<String>,
 ) -> Verdict {
     let text = step.docstring.as_deref().unwrap_or_default();
-    let expected = world
-        .extension_mut::<ValueState>()
-        .expected_json(&text.into())?;
+    let expected = world.value_state().expected_json(&text.into())?;
     let whole = ValueRef::at("");
     let unmet = match value_in_answer(world, &whole).await? {
         Some(found) => {
@@ -344,8 +338,5 @@ fn judge_answer(world: &TrellisWorld, unmet: &[String]) -> Verdict {
 
 /// A condition for a message; it may contain a large recorded value.
 pub(super) fn abridged(condition: &str) -> String {
-    match condition.char_indices().nth(SHOWN_CHARS_MAX) {
-        Some((end, _)) => format!("{} ..", &condition[..end]),
-        None => condition.to_owned(),
-    }
+    shortened(condition, SHOWN_CHARS_MAX)
 }

@@ -143,16 +143,9 @@ impl Pending {
         self.require_order(world)?;
         let goal = format!("the answer to {}", self.name());
         let result = timeout(within, &mut self.result);
-        let Ok(result) = world
-            .watched(
-                Needs::Nothing,
-                &goal,
-                within,
-                || "no answer".to_owned(),
-                result,
-            )
-            .await?
-        else {
+        let seen = || "no answer".to_owned();
+        let result = world.watched(Needs::Nothing, &goal, within, seen, result);
+        let Ok(result) = result.await? else {
             return Ok(None);
         };
         let (ended, took) = result.map_err(|_| StepError::interrupted())?;
@@ -354,9 +347,7 @@ async fn await_answer(
 async fn ends(world: &mut TrellisWorld, within: Within) -> Verdict {
     let mut pending = Pending::oldest(world)?;
     let ended = pending.end(world, *within, false).await?;
-    world
-        .journal()
-        .note(format!("{} ended with {}", pending.name(), outcome(&ended)));
+    world.note(format!("{} ended with {}", pending.name(), outcome(&ended)));
     let response = match ended {
         Ok(response) => Some(response),
         Err(_) => pending.call.before_failure().await.and_then(Result::ok),

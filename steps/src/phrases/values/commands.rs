@@ -16,7 +16,6 @@ use trellis_sessions::StepResult;
 use trellis_watch::Claim;
 
 use super::{
-    ValueState,
     effects::{check_of_answer, input},
     exchanges::fetch,
     last_answer::keep_answer,
@@ -119,7 +118,7 @@ async fn run_command(
     let name = world.resolve(node).await?;
     let values = world.values()?;
     let (client, names) = (values.client(&name)?, values.names());
-    let state = world.extension_mut::<ValueState>();
+    let state = world.value_state();
     let mut request = Request::command(&state.template(command)?);
     if let Some(lines) = input {
         // Some programs ignore a last line without its end.
@@ -135,7 +134,7 @@ async fn run_command(
     // The next step may record a secret of the output, so the note does not have it.
     let ended = format!("{command:?} on {name} ended with exit code");
     let note = format!("{ended} {}", answer.status);
-    world.journal().note(note);
+    world.note(note);
     let shown = format!("expected exit code {code}, but {ended} {answer}");
     if is_expected {
         return Ok(());
@@ -160,7 +159,7 @@ async fn succeeds(
 ) -> Verdict {
     let (kind, nodes) = (nodes.kind(), nodes.resolve(world).await?);
     let values = world.values()?;
-    let command = world.extension_mut::<ValueState>().template(&command)?;
+    let command = world.value_state().template(&command)?;
     let request = Request::command(&command);
     let claim = Claim::answers(nodes, request, values.names(), None, values.size());
     await_status(world, &values, claim.among(kind), *within).await
@@ -185,15 +184,8 @@ async fn output_meets(
     condition: ConditionText,
     within: Within,
 ) -> Verdict {
-    let command = world.extension_mut::<ValueState>().template(&command)?;
+    let command = world.value_state().template(&command)?;
+    let request = Request::command(&command);
     let names = world.values()?.names();
-    await_response(
-        world,
-        &nodes,
-        Request::command(&command),
-        names,
-        &condition,
-        *within,
-    )
-    .await
+    await_response(world, &nodes, request, names, &condition, *within).await
 }

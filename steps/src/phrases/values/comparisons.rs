@@ -14,7 +14,7 @@ use trellis_sessions::{StepError, StepResult};
 use trellis_watch::{Claim, Comparison, Mark, Quantifier};
 
 use super::{
-    ValueState, await_claim,
+    await_claim,
     effects::{check_wait, takes_time},
 };
 
@@ -43,7 +43,7 @@ pub(super) fn claim(
     comparison: Comparison,
 ) -> StepResult<(NodeValues, Claim)> {
     let values = world.values()?;
-    let value = world.extension_mut::<ValueState>().value(value)?;
+    let value = world.value_state().value(value)?;
     let claim = Claim::compares(values.file(), &value, comparison, values.size());
     Ok((values, claim.map_err(StepError::mistake)?))
 }

@@ -5,8 +5,7 @@ use trellis_apps::Section;
 use trellis_harness::phrase::{
     ConditionText, Effect, NodesRef, Recorded, Template, Within, parsed, require, table_of,
 };
-use trellis_requests::grpc;
-use trellis_requests::recorded::is_name;
+use trellis_requests::{grpc, recorded::is_name};
 use trellis_watch::Quantifier;
 
 /// Refuses a duration of zero, in a claim that something does not grow.
@@ -35,10 +34,8 @@ pub(super) fn conditions(step: &Step) -> Result<Vec<ConditionText>, String> {
 }
 
 pub(super) fn doc_string(step: &Step) -> Result<&str, String> {
-    Ok(step
-        .docstring
-        .as_deref()
-        .ok_or("the step needs a doc string")?)
+    let text = step.docstring.as_deref();
+    Ok(text.ok_or("the step needs a doc string")?)
 }
 
 /// The doc string as the input of a command, or as a body.

@@ -18,7 +18,6 @@ use trellis_sessions::{StepError, StepResult};
 use trellis_watch::Polled;
 
 use super::{
-    ValueState,
     streams::{Streams, messages_of},
     stubs::faults::as_rule_of_step,
 };
@@ -134,10 +133,8 @@ pub(super) fn keep_exchange(
     took: Duration,
     response: Option<&Response>,
 ) {
-    keep_sent(world, call.client.node().name(), &call.sent, took, response);
-    if let Some(last) = world.extension_mut::<Exchanges>().kept.back_mut() {
-        last.messages = call.event_count().filter(|_| call.is_shared());
-    }
+    let kept = keep_sent(world, call.client.node().name(), &call.sent, took, response);
+    kept.messages = call.event_count().filter(|_| call.is_shared());
 }
 
 /// Keeps the last request for `like` that the stub `node` has received, as the answer of the current step.
@@ -152,10 +149,7 @@ pub(super) fn keep_received(
         line: like.to_owned(),
         ..Sent::default()
     };
-    keep_sent(world, node, &sent, took, request);
-    if let Some(last) = world.extension_mut::<Exchanges>().kept.back_mut() {
-        last.is_received = true;
-    }
+    keep_sent(world, node, &sent, took, request).is_received = true;
 }
 
 /// Notes that the current step reads the answer which the step `got_in` has got.
@@ -165,42 +159,32 @@ pub(super) fn note_reading(world: &TrellisWorld, got_in: u64) {
     }
 }
 
-fn keep_sent(
-    world: &mut TrellisWorld,
+fn keep_sent<'a>(
+    world: &'a mut TrellisWorld,
     node: &NodeName,
     sent: &Sent,
     took: Duration,
     response: Option<&Response>,
-) {
+) -> &'a mut Exchange {
     let node = node.clone();
     let step = world.attempt.steps.begun;
     let mut exchange = Exchange::new(step, node, &sent.line, sent.body.as_deref(), took);
     exchange.request_headers.clone_from(&sent.headers);
-    let exchange = match response {
-        Some(
-            response @ Response {
-                request, answer, ..
-            },
-        ) => {
-            exchange.headers = response.header_lines();
-            let events = response.last_events(EVENTS_CHARS_MAX);
-            // As in messages, what a filter drops is not shown.
-            let text = if request.has_filter() && answer.is_success {
-                &answer.value.to_string()
-            } else {
-                events.as_ref().unwrap_or(&answer.text)
-            };
-            exchange.answered(answer.status, &response.masked(text))
-        }
-        None => exchange,
-    };
+    if let Some(response) = response {
+        let answer = &response.answer;
+        exchange.headers = response.header_lines();
+        let events = response.last_events(EVENTS_CHARS_MAX);
+        // As in messages, what a filter drops is not shown.
+        let text = if response.request.has_filter() && answer.is_success {
+            &answer.value.to_string()
+        } else {
+            events.as_ref().unwrap_or(&answer.text)
+        };
+        exchange = exchange.answered(answer.status, &response.masked(text));
+    }
     let journal = world.attempt.journal.clone();
-    let planned = world
-        .attempt
-        .plan
-        .secrets
-        .last()
-        .map_or(0, |it| it.steps.end);
+    let last_secret = world.attempt.plan.secrets.last();
+    let planned = last_secret.map_or(0, |it| it.steps.end);
     let streams = Arc::clone(&world.extension_mut::<Streams>().0);
     let exchanges = world.extension_mut::<Exchanges>();
     exchanges.streams = streams;
@@ -210,7 +194,7 @@ fn keep_sent(
         exchanges.kept.pop_front();
         exchanges.dropped += 1;
     }
-    exchanges.kept.push_back(exchange);
+    exchanges.kept.push_back_mut(exchange)
 }
 
 /// Masks the exchange of the last `response` again, after a step has recorded one of its headers.
@@ -229,7 +213,7 @@ pub(super) async fn conceal_planned_secrets(world: &mut TrellisWorld, response: 
     // One phrase of an application file can both get an answer and record it.
     let step = world.attempt.steps.begun;
     secrets.retain(|secret| (secret.steps.start..=secret.steps.end).contains(&step));
-    let state = world.extension_mut::<ValueState>();
+    let state = world.value_state();
     for secret in secrets {
         if let Ok(value) = state.value(&secret.value)
             && let Ok(part) = response.part(&response.recorded_as(value)).await
@@ -243,10 +227,8 @@ pub(super) async fn conceal_planned_secrets(world: &mut TrellisWorld, response: 
 pub(super) fn conceal(value: &Value) {
     let parts: Vec<&Value> = match value {
         Value::String(text) => {
-            return target_of_link(text)
-                .into_iter()
-                .chain([text.as_str()])
-                .for_each(readable::conceal);
+            target_of_link(text).into_iter().for_each(readable::conceal);
+            return readable::conceal(text);
         }
         Value::Array(list) => list.iter().collect(),
         Value::Object(table) => table.values().collect(),

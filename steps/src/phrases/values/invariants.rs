@@ -218,14 +218,11 @@ async fn claim(
 
 /// Refuses `a replica node` as `nodes`: the invariant would follow one node, not any.
 fn definite(nodes: &NodesRef) -> Result<(), String> {
-    match nodes
-        .node()
-        .filter(|node| node.role().is_some_and(|role| role.is_any()))
-    {
-        Some(node) => Err(format!(
+    match nodes.node() {
+        Some(node) if node.role().is_some_and(|role| role.is_any()) => Err(format!(
             "an invariant cannot be about `{node}`; write `at least 1 node`, or name the node"
         )),
-        None => Ok(()),
+        _ => Ok(()),
     }
 }
 
@@ -273,12 +270,8 @@ fn role_takeover(
         "the invariant checks {holder} as {node}, but another node has that role now; state it for `every node`, or for the node by its name"
     );
     let takeover = async move {
-        while values
-            .watcher()
-            .wait_until(&mut others, TAKEOVER_WITHIN)
-            .await
-            .is_err()
-        {}
+        let watcher = values.watcher();
+        while let Err(_not_yet) = watcher.wait_until(&mut others, TAKEOVER_WITHIN).await {}
         problem
     };
     Some(takeover.boxed())

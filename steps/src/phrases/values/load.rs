@@ -18,8 +18,8 @@ use trellis_scenario::{Aim, Latency, LoadOutcome, NoFailedRequest, Requests};
 use trellis_sessions::{Needs, StepError, StepResult};
 use trellis_settings::Limit;
 
+use self::Responses::{Have, Succeed};
 use super::{
-    ValueState,
     last_answer::keep_answer,
     outgoing::{body, repeated_request_of},
 };
@@ -67,7 +67,7 @@ pub(crate) fn checked_rate(rate: Count) -> Result<u32, String> {
 #[phrase(counts_as(&[LOAD, SENDING]), check = checked_rate(rate))]
 #[when(expr = "I keep sending {request} {count} times a second")]
 async fn keep_sending(world: &mut TrellisWorld, request: RequestText, rate: Count) -> StepResult {
-    Sending::default().start(world, &request, rate).await
+    start(world, &request, rate, None, None, Succeed).await
 }
 
 /// Sends a request with a body at a constant rate, until the scenario ends.
@@ -86,11 +86,7 @@ async fn keep_sending_body(
     rate: Count,
     step: &Step,
 ) -> StepResult {
-    let sending = Sending {
-        body: Some(step),
-        ..Sending::default()
-    };
-    sending.start(world, &request, rate).await
+    start(world, &request, rate, None, Some(step), Succeed).await
 }
 
 /// Sends the request at a constant rate, and counts only this status as a success.
@@ -106,11 +102,7 @@ async fn keep_expecting(
     rate: Count,
     status: StatusCode,
 ) -> StepResult {
-    let sending = Sending {
-        status: Some(status),
-        ..Sending::default()
-    };
-    sending.start(world, &request, rate).await
+    start(world, &request, rate, None, None, Have(status)).await
 }
 
 /// Sends a request with a body at a constant rate, and counts only this status as a success.
@@ -130,12 +122,7 @@ async fn keep_sending_body_expecting(
     status: StatusCode,
     step: &Step,
 ) -> StepResult {
-    let sending = Sending {
-        status: Some(status),
-        body: Some(step),
-        ..Sending::default()
-    };
-    sending.start(world, &request, rate).await
+    start(world, &request, rate, None, Some(step), Have(status)).await
 }
 
 /// Sends the request at a constant rate to a single node, or to every node of one kind.
@@ -153,11 +140,7 @@ async fn keep_sending_to(
     rate: Count,
     nodes: NodesRef,
 ) -> StepResult {
-    let sending = Sending {
-        nodes: Some(nodes),
-        ..Sending::default()
-    };
-    sending.start(world, &request, rate).await
+    start(world, &request, rate, Some(nodes), None, Succeed).await
 }
 
 /// Sends a request with a body at a constant rate to a single node, or to every node of one kind.
@@ -182,12 +165,7 @@ async fn keep_sending_body_to(
     nodes: NodesRef,
     step: &Step,
 ) -> StepResult {
-    let sending = Sending {
-        nodes: Some(nodes),
-        body: Some(step),
-        ..Sending::default()
-    };
-    sending.start(world, &request, rate).await
+    start(world, &request, rate, Some(nodes), Some(step), Succeed).await
 }
 
 /// Sends the request at a constant rate to these nodes, and counts only this status as a success.
@@ -206,12 +184,7 @@ async fn keep_expecting_of(
     nodes: NodesRef,
     status: StatusCode,
 ) -> StepResult {
-    let sending = Sending {
-        nodes: Some(nodes),
-        status: Some(status),
-        ..Sending::default()
-    };
-    sending.start(world, &request, rate).await
+    start(world, &request, rate, Some(nodes), None, Have(status)).await
 }
 
 /// Sends a request with a body at a constant rate to these nodes, and counts only this status as a success.
@@ -239,75 +212,68 @@ async fn keep_sending_body_expecting_of(
     status: StatusCode,
     step: &Step,
 ) -> StepResult {
-    let sending = Sending {
-        nodes: Some(nodes),
-        status: Some(status),
-        body: Some(step),
-        ..Sending::default()
+    start(world, &request, rate, Some(nodes), Some(step), Have(status)).await
+}
+
+/// What the responses of `I keep sending` must be.
+pub(crate) enum Responses {
+    Succeed,
+    /// Only this status counts as a success.
+    Have(StatusCode),
+    /// They succeed, and this value of each is the id of a transaction.
+    Name(ValueText),
+}
+
+/// Starts the load, and waits for its first success.
+pub(crate) async fn start(
+    world: &mut TrellisWorld,
+    request: &RequestText,
+    rate: Count,
+    nodes: Option<NodesRef>,
+    body: Option<&Step>,
+    responses: Responses,
+) -> StepResult {
+    let load = current_load(world)?;
+    let context = &load.context;
+    let mut prepared = repeated_request_of(world, request, body)?;
+    let status = match responses {
+        Have(status) => Some(status.of(&prepared)?),
+        _ => None,
     };
-    sending.start(world, &request, rate).await
-}
-
-/// The options of `I keep sending`.
-#[derive(Default)]
-pub(crate) struct Sending<'a> {
-    pub(crate) nodes: Option<NodesRef>,
-    pub(crate) status: Option<StatusCode>,
-    pub(crate) body: Option<&'a Step>,
-    /// The value of each response that is the id of a transaction.
-    pub(crate) transaction: Option<ValueText>,
-}
-
-impl Sending<'_> {
-    pub(crate) async fn start(
-        self,
-        world: &mut TrellisWorld,
-        request: &RequestText,
-        rate: Count,
-    ) -> StepResult {
-        let load = current_load(world)?;
-        let context = &load.context;
-        let mut prepared = repeated_request_of(world, request, self.body)?;
-        let status = self.status.map(|it| it.of(&prepared)).transpose()?;
-        let state = world.extension_mut::<ValueState>();
-        if let Some(jar) = &state.cookies {
-            prepared = prepared.with_cookies(&Arc::new(jar.snapshot()));
-        }
-        let rate = checked_rate(rate).map_err(StepError::mistake)?;
-        let own_limit = prepared.longest_limit();
-        let requests = Requests::per_second(rate, state.template(request)?);
-        let mut requests = requests.with_prepared(prepared);
-        if let Some(value) = &self.transaction {
-            requests = requests.naming_transactions(state.value(value)?);
-        }
-        if let Some(status) = status {
-            requests = requests.expecting(status);
-        }
-        if let Some(nodes) = self.nodes {
-            requests = requests.to(match nodes.node() {
-                Some(node) => world.resolve(&node).await?.to_string(),
-                None => nodes.to_string(),
-            });
-        }
-        let goal = format!("a success for {requests}");
-        load.send(requests.clone());
-        let stated = own_limit.max(world.values()?.file().stated_answer_within());
-        let within = ANSWERED_WITHIN.max(stated.unwrap_or_default());
-        let latencies = context.latencies();
-        let seen = || {
-            latencies
-                .last_error()
-                .unwrap_or_else(|| "no answer".to_owned())
-        };
-        let answered = timeout(within, requests.answered());
-        let waiter = world.waiter();
-        let answered = waiter.supervised(Needs::AnyNode, &goal, within, seen, answered);
-        let answered = answered.await?.map_err(|_| {
-            let text = format!("waited {within:?} for {goal}; last seen: {}", seen());
-            requests.failure_without_success(text)
-        });
-        load.report(answered)
+    let state = world.value_state();
+    if let Some(jar) = &state.cookies {
+        prepared = prepared.with_cookies(&Arc::new(jar.snapshot()));
     }
+    let rate = checked_rate(rate).map_err(StepError::mistake)?;
+    let own_limit = prepared.longest_limit();
+    let requests = Requests::per_second(rate, state.template(request)?);
+    let mut requests = requests.with_prepared(prepared);
+    if let Responses::Name(value) = &responses {
+        requests = requests.naming_transactions(state.value(value)?);
+    }
+    if let Some(status) = status {
+        requests = requests.expecting(status);
+    }
+    if let Some(nodes) = nodes {
+        requests = requests.to(match nodes.node() {
+            Some(node) => world.resolve(&node).await?.to_string(),
+            None => nodes.to_string(),
+        });
+    }
+    let goal = format!("a success for {requests}");
+    load.send(requests.clone());
+    let stated = own_limit.max(world.values()?.file().stated_answer_within());
+    let within = ANSWERED_WITHIN.max(stated.unwrap_or_default());
+    let latencies = context.latencies();
+    let seen = || latencies.last_error().unwrap_or("no answer".to_owned());
+    let answered = timeout(within, requests.answered());
+    let waiter = world.waiter();
+    let answered = waiter.supervised(Needs::AnyNode, &goal, within, seen, answered);
+    let answered = answered.await?.map_err(|_| {
+        let text = format!("waited {within:?} for {goal}; last seen: {}", seen());
+        requests.failure_without_success(text)
+    });
+    load.report(answered)
 }
 
 /// Ends all load of `I keep sending`, waits for its open requests, and judges it as the end of a scenario does.
@@ -350,9 +316,7 @@ async fn stop_sending(world: &mut TrellisWorld) -> StepResult {
     }
     let counts =
         json!({ "sent": outcome.sent, "succeeded": outcome.succeeded, "failed": outcome.failed });
-    world
-        .journal()
-        .note(format!("the load has ended: {counts}"));
+    world.note(format!("the load has ended: {counts}"));
     let nodes = world.inventory()?;
     let node = nodes.nodes().next().expect("a cluster has a node");
     let client = world.values()?.client(node.name())?;
@@ -379,10 +343,8 @@ fn may_keep_failing(world: &mut TrellisWorld) -> StepResult {
     if let Some(kv) = world.observations()?.kv() {
         kv.allow_lasting_failure();
     }
-    current_load(world)?
-        .context
-        .latencies()
-        .allow_lasting_failure();
+    let context = current_load(world)?.context;
+    context.latencies().allow_lasting_failure();
     Ok(())
 }
 
@@ -399,10 +361,8 @@ async fn runs_for(world: &mut TrellisWorld, duration: Within) -> StepResult {
     let seen = || context.latencies().summary().to_string();
     let goal = format!("the end of {:?}", *duration);
     let pause = context.pause(*duration);
-    world
-        .watched(Needs::Nothing, &goal, *duration, seen, pause)
-        .await?;
-    Ok(())
+    let paused = world.watched(Needs::Nothing, &goal, *duration, seen, pause);
+    paused.await.map(drop)
 }
 
 /// Asserts a latency percentile over all requests of `I keep sending` that are due by now.

@@ -20,10 +20,7 @@ use trellis_macros::phrase;
 use trellis_sessions::{Needs, StepError, StepResult};
 use trellis_watch::{LogMarks, LogSearch, Quantifier, matching_lines};
 
-use super::{
-    ValueState,
-    effects::{check_wait, takes_time},
-};
+use super::effects::{check_wait, takes_time};
 use crate::phrases::lifecycle::check_log_text;
 
 /// The most nodes whose line a failure quotes.
@@ -55,10 +52,8 @@ fn logging_among(world: &TrellisWorld, nodes: &NodesRef) -> StepResult<Vec<NodeN
 /// Where the logs ended when the window of the current step began, and the words for that in a message.
 fn window(world: &TrellisWorld) -> Option<(LogMarks, String)> {
     let first = Marks::of_window(world).next()?;
-    Some((
-        first.logs.clone(),
-        format!("since the step `{}`, ", first.step),
-    ))
+    let from = format!("since the step `{}`, ", first.step);
+    Some((first.logs.clone(), from))
 }
 
 fn log_search(
@@ -72,7 +67,7 @@ fn log_search(
         let text = "logs are only available for managed nodes, and the scenario has none";
         return Err(StepError::mistake(text));
     }
-    let text = world.extension_mut::<ValueState>().fill(text)?;
+    let text = world.value_state().fill(text)?;
     Ok(LogSearch::new(text, nodes, world.nodes_folder(), since))
 }
 
@@ -103,12 +98,8 @@ async fn ended_without(
     while !nodes.is_empty() {
         if let Some(index) = nodes.iter().position(has_ended) {
             let node = nodes.remove(index);
-            let mut search = LogSearch::new(
-                text.clone(),
-                Quantifier::Every,
-                world.nodes_folder(),
-                since.clone(),
-            );
+            let folder = world.nodes_folder();
+            let mut search = LogSearch::new(text.clone(), Quantifier::Every, folder, since.clone());
             if !holds(world, &mut search, std::slice::from_ref(&node)).await? {
                 return Ok(node);
             }
@@ -253,7 +244,7 @@ async fn has_logged_lines(
     text: SearchedText,
 ) -> Verdict {
     let name = world.resolve(&node).await?;
-    let text = world.extension_mut::<ValueState>().fill_pattern(&text)?;
+    let text = world.value_state().fill_pattern(&text)?;
     let log = log_file(&world.nodes_folder(), &name);
     let pattern = pattern(&text).map_err(StepError::mistake)?;
     world.read_log_files().await?;
@@ -270,8 +261,7 @@ fn check_count(node: &NodeName, log: &Path, pattern: &Regex, amount: Amount) -> 
             .with_kind(VerdictKind::Inconclusive)
             .within(format!("cannot count in the log of {node}"))
     };
-    let quoted =
-        |line: Option<String>| line.map_or_else(String::new, |it| format!("\n  {node} | {it}"));
+    let quoted = |line: Option<String>| line.map_or_default(|it| format!("\n  {node} | {it}"));
     let unread = unread_reason(log);
     let own = matching_lines(log, pattern).map_err(unknown)?;
     let is_met = amount.holds(own.count.into());

@@ -13,7 +13,7 @@ use trellis_harness::{
 use trellis_requests::{Field, Protocol, Request, data};
 use trellis_sessions::{StepError, StepResult};
 
-use super::{ValueState, effects::input, requests::ANSWER_WITHIN, streams::Streams};
+use super::{effects::input, requests::ANSWER_WITHIN, streams::Streams};
 
 /// The request that a phrase refers to, with the doc string or the table of the step `body`.
 pub(super) async fn request_of(
@@ -41,7 +41,7 @@ pub(super) fn repeated_request_of(
 
 fn written_request(world: &mut TrellisWorld, written: &RequestText) -> StepResult<Request> {
     let values = world.values()?;
-    let state = world.extension_mut::<ValueState>();
+    let state = world.value_state();
     let text = state.request(written)?;
     let request = values.file().request(&text);
     let request = request.map_err(|error| StepError::mistake(data::fill_text(&error)))?;
@@ -56,7 +56,7 @@ fn written_request(world: &mut TrellisWorld, written: &RequestText) -> StepResul
 /// Whether the gRPC method of `request` is a stream. If no node can tell, the call itself will fail with the reason.
 async fn calls_stream(world: &mut TrellisWorld, request: &Request) -> StepResult<bool> {
     let values = world.values()?;
-    let headers = world.extension_mut::<ValueState>().headers.clone();
+    let headers = world.value_state().headers.clone();
     let request = request.clone().with_headers(headers);
     let mut nodes = values.cluster().all_nodes();
     nodes.sort_by_key(|it| it.state != NodeState::Running);
@@ -79,7 +79,7 @@ fn completed(
     body: Option<&Step>,
 ) -> StepResult<Request> {
     let values = world.values()?;
-    let state = world.extension_mut::<ValueState>();
+    let state = world.value_state();
     let mut request = request.with_headers(state.headers.clone());
     if let Some(jar) = &state.cookies {
         request = request.with_cookies(jar);
@@ -113,17 +113,12 @@ pub(crate) fn body(step: &Step) -> Result<(Vec<Template>, Vec<Upload>), String> 
     if step.table.is_none() {
         return Ok((vec![input(step)?], Vec::new()));
     }
-    let values: Vec<String> = form_rows(step)?
-        .into_iter()
-        .map(|[_, value]| value)
-        .collect();
-    let paths = values.iter().filter_map(|it| uploaded_path(it));
+    let rows = form_rows(step)?;
+    let values = rows.iter().map(|[_, value]| value);
+    let paths = values.clone().filter_map(|it| uploaded_path(it));
     let known = paths.filter(|path| !path.contains('{'));
     let uploads = known.map(|path| Upload(path.to_owned())).collect();
-    Ok((
-        values.into_iter().map(Template::of_request).collect(),
-        uploads,
-    ))
+    Ok((values.map(Template::of_request).collect(), uploads))
 }
 
 /// The names and values of the form in the table.
@@ -147,13 +142,10 @@ fn uploaded_path(cell: &str) -> Option<&str> {
 /// The template for a cell. A secret such as that of `Bearer env(TOKEN)` is read and concealed.
 pub(super) fn cell_template(world: &mut TrellisWorld, cell: &str) -> StepResult<String> {
     let Some((before, variable)) = split_at_env(cell) else {
-        return world.extension_mut::<ValueState>().template(&cell.into());
+        return world.value_state().template(&cell.into());
     };
     let secret = data::placeholder(&world.secret_of(variable)?.into());
-    Ok(world
-        .extension_mut::<ValueState>()
-        .template(&before.into())?
-        + &secret)
+    Ok(world.value_state().template(&before.into())? + &secret)
 }
 
 fn field(world: &mut TrellisWorld, app: &AppFile, name: &str, cell: &str) -> StepResult<Field> {
@@ -166,7 +158,7 @@ fn field(world: &mut TrellisWorld, app: &AppFile, name: &str, cell: &str) -> Ste
         }
         return Ok(Field::Text(template));
     };
-    let path = world.extension_mut::<ValueState>().fill(&path.into())?;
+    let path = world.value_state().fill(&path.into())?;
     let content = app.read_beside(&path).map_err(StepError::mistake)?;
     let name = path.rsplit('/').next().unwrap_or_default();
     Ok(Field::Upload(name.to_owned(), content))

@@ -14,7 +14,6 @@ use trellis_requests::{
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
-    ValueState,
     answers::abridged,
     effects::records,
     exchanges::{conceal, expect_secret, mask_last_exchange, secret_is_concealed, target_of_link},
@@ -106,7 +105,7 @@ async fn record(
         }
         (_, found) => found,
     };
-    let state = world.extension_mut::<ValueState>();
+    let state = world.value_state();
     state.record_from(name, found, response.target());
     Ok(())
 }
@@ -117,7 +116,7 @@ pub(crate) async fn required_value(
     value: &ValueText,
     is_secret: bool,
 ) -> StepResult<Value> {
-    let value = world.extension_mut::<ValueState>().value(value)?;
+    let value = world.value_state().value(value)?;
     let response = unread_answer(world)?;
     let value = response.recorded_as(value);
     let section = Section::of(&value).unwrap_or(Section::Body);

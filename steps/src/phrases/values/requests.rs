@@ -15,7 +15,6 @@ use trellis_requests::{Variables, is_authorization};
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
-    ValueState,
     answers::abridged,
     exchanges::fetch,
     last_answer::{keep_answer, require_reading_of_error},
@@ -173,23 +172,17 @@ pub(super) async fn accept(
     statuses: &[i32],
 ) -> StepResult {
     let response = keep_answer(world, response).await;
-    let Response {
-        client,
-        sent,
-        answer,
-        ..
-    } = &*response;
+    let (sent, answer) = (&response.sent, &response.answer);
     let redirect = if response.was_redirected() {
         ", after a redirect,"
     } else {
         ""
     };
     let text = &sent.label;
-    let answered = format!("{} answered {text}{redirect} with", client.node().name());
+    let node = response.client.node().name();
+    let answered = format!("{node} answered {text}{redirect} with");
     // The next step may record a secret of the answer, so the note does not have it.
-    world
-        .journal()
-        .note(format!("{answered} {}", answer.status));
+    world.note(format!("{answered} {}", answer.status));
     let seen = format!("{answered} {}", response.masked(&answer.to_string()));
     if let Some(doubt) = response.doubt_of_status().filter(|_| !statuses.is_empty()) {
         return Err(StepError::inconclusive(format!("{text}: {doubt}")));
@@ -248,7 +241,7 @@ pub(super) fn unexpected(response: &Response, shown: &str) -> StepError {
 fn headers(world: &mut TrellisWorld, step: &Step) -> StepResult {
     for [name, value] in header_rows(step).map_err(StepError::mistake)? {
         let value = cell_template(world, &value)?;
-        let state = world.extension_mut::<ValueState>();
+        let state = world.value_state();
         state
             .headers
             .retain(|it, _| !it.eq_ignore_ascii_case(&name));
@@ -298,5 +291,5 @@ fn header_rows(step: &Step) -> Result<Vec<[String; 2]>, String> {
 #[phrase(passive)]
 #[given(expr = "requests keep cookies")]
 fn keep_cookies(world: &mut TrellisWorld) {
-    world.extension_mut::<ValueState>().cookies = Some(Arc::default());
+    world.value_state().cookies = Some(Arc::default());
 }

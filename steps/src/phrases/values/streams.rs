@@ -37,15 +37,13 @@ pub(super) struct Streams(pub(super) Arc<OpenStreams>);
 impl Extension for Streams {
     /// Closes them. A client that has ended may be the reason why a step has failed.
     async fn finish(&mut self, ending: &Ending) {
+        let journal = ending.cluster.journal();
         let all = std::mem::take(&mut *self.0.open.lock());
         for (stream, _) in all.into_values() {
             let end = stream.end.borrow().clone();
             if let Some(end) = end.filter(|_| stream.is_command && !ending.steps_passed) {
                 let text = format!("the client of {} is gone: {end}", stream.name);
-                ending
-                    .cluster
-                    .journal()
-                    .failed(VerdictKind::Inconclusive, text);
+                journal.failed(VerdictKind::Inconclusive, text);
             }
         }
     }
@@ -95,10 +93,8 @@ async fn close(world: &mut TrellisWorld, request: RequestText, node: NodeRef) ->
     keep_exchange(world, &call, std::time::Duration::ZERO, Some(&response));
     let response = keep_answer(world, response).await;
     if !response.answer.is_success {
-        let seen = format!(
-            "{name} answered {label} with {}",
-            response.masked(&response.answer.to_string())
-        );
+        let answer = response.masked(&response.answer.to_string());
+        let seen = format!("{name} answered {label} with {answer}");
         require_reading_of_error(world, &seen, false);
     }
     Ok(())

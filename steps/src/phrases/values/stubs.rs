@@ -25,7 +25,6 @@ use trellis_watch::Trace;
 
 use self::faults::{SET_RULE, expect_no_request};
 use super::{
-    ValueState,
     effects::doc_string,
     exchanges::{fetch, keep_received, unanswered},
     last_answer::keep_answer,
@@ -138,7 +137,7 @@ async fn add_rule(
     step: Option<&Step>,
 ) -> StepResult {
     let client = client_of(world, node).await?;
-    let state = world.extension_mut::<ValueState>();
+    let state = world.value_state();
     let media_type = step.and_then(media_type_of).unwrap_or(JSON.to_owned());
     let body = Text::from(step.and_then(|it| it.docstring.as_deref()).unwrap_or("{}"));
     let body = match node_http::media_type(&media_type) {
@@ -204,7 +203,7 @@ async fn has_received(
         Amount::AtLeast(count) => count,
         Amount::AtMost(count) | Amount::Exactly(count) => count.saturating_add(1),
     };
-    let like = &world.extension_mut::<ValueState>().fill_request(&request)?;
+    let like = &world.value_state().fill_request(&request)?;
     let within = world.time_left(*within)?;
     let mut question = CountQuestion {
         like: like.clone(),

@@ -56,13 +56,8 @@ async fn answer_within(
     let values = world.values()?;
     let request = request_of(world, &request, None).await?;
     let status = StatusCode::from(status).of(&request)?;
-    let claim = Claim::answers(
-        nodes,
-        request,
-        Variables::new(),
-        Some(status),
-        values.size(),
-    );
+    let variables = Variables::new();
+    let claim = Claim::answers(nodes, request, variables, Some(status), values.size());
     await_status(world, &values, claim.among(kind), *within).await
 }
 
@@ -128,15 +123,8 @@ async fn answer_meets(
     within: Within,
 ) -> Verdict {
     let request = request_of(world, &request, None).await?;
-    await_response(
-        world,
-        &nodes,
-        request,
-        Variables::new(),
-        &condition,
-        *within,
-    )
-    .await
+    let variables = Variables::new();
+    await_response(world, &nodes, request, variables, &condition, *within).await
 }
 
 /// Repeats a request with a body, such as a query, until the responses of the nodes meet the condition.
@@ -165,15 +153,8 @@ async fn answer_to_body_meets(
     step: &Step,
 ) -> Verdict {
     let request = request_of(world, &request, Some(step)).await?;
-    await_response(
-        world,
-        &nodes,
-        request,
-        Variables::new(),
-        &condition,
-        *within,
-    )
-    .await
+    let variables = Variables::new();
+    await_response(world, &nodes, request, variables, &condition, *within).await
 }
 
 /// Waits until the responses of `nodes` meet `condition`. That of a single node becomes the last answer.

@@ -14,7 +14,7 @@ use trellis_sessions::{StepError, StepResult};
 use trellis_watch::{Claim, Quantifier};
 
 use super::{
-    ValueState, await_claim,
+    await_claim,
     effects::{conditions, records},
 };
 
@@ -129,7 +129,7 @@ async fn record(
 ) -> StepResult {
     let node = world.resolve(&node).await?;
     let values = world.values()?;
-    let value = world.extension_mut::<ValueState>().value(&value)?;
+    let value = world.value_state().value(&value)?;
     let nodes = Quantifier::Node(node.clone());
     let conditions = vec![Condition::existence_of(value.clone())];
     let mut claim =
@@ -138,9 +138,6 @@ async fn record(
     let view = world.interruptible(view).await??;
     let found = claim.value_of(&node, &view);
     let found = found.ok_or_else(|| StepError::violation(format!("{node} has no {value}")))?;
-    world
-        .extension_mut::<ValueState>()
-        .recorded
-        .insert(name, found);
+    world.value_state().recorded.insert(name, found);
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! Rough peers: the proxies before the nodes of a local public chain.
 
 use cucumber::gherkin::Step;
+use readable::joined;
 use rough_proxy::RoughProxy;
 use trellis_domain::{Endpoint, NodeHandle, NodeInventory, NodeName};
 use trellis_harness::phrase::roughness_of;
@@ -38,10 +39,7 @@ impl RoughPeers {
     pub(super) fn requests(&self) -> String {
         let counts = self.proxies.iter();
         let counts = counts.map(|(name, proxy)| format!("{} to {name}", proxy.requests()));
-        format!(
-            "requests to rough peers: {}",
-            counts.collect::<Vec<_>>().join(", ")
-        )
+        format!("requests to rough peers: {}", joined(counts, ", "))
     }
 }
 

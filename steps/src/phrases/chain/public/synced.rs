@@ -103,16 +103,13 @@ async fn await_synced(world: &TrellisWorld, within: Duration) -> Verdict {
     let verdict = &report.progress.verdict;
     if verdict.is_synced() {
         world.report(&text);
-        return world.passed(
-            chain
-                .cluster()
-                .with_left_out(evidence(&report.progress, &left_out)?),
-        );
+        let evidence = evidence(&report.progress, &left_out)?;
+        return world.passed(chain.cluster().with_left_out(evidence));
     }
-    let waited = if report.timed_out {
-        format!("waited {within:?} for {goal}; last seen:\n")
+    let text = if report.timed_out {
+        format!("waited {within:?} for {goal}; last seen:\n{text}")
     } else {
-        String::new()
+        text
     };
     let is_refuted = match verdict.verdict {
         sync::Verdict::Forked | sync::Verdict::OtherNetwork { .. } => true,
@@ -124,21 +121,14 @@ async fn await_synced(world: &TrellisWorld, within: Duration) -> Verdict {
         }),
         sync::Verdict::Synced | sync::Verdict::NoTarget(_) => false,
     };
-    Err(StepError::of(
-        VerdictKind::of_unmet(is_refuted),
-        format!("{waited}{text}"),
-    ))
+    Err(StepError::of(VerdictKind::of_unmet(is_refuted), text))
 }
 
 /// The nodes, and the peers that confirm them.
 fn evidence(last: &SyncProgress, left_out: &[(Arc<str>, String)]) -> StepResult<Evidence> {
     let locals = last.verdict.locals.iter().map(|it| &it.name);
-    let peers = last
-        .verdict
-        .peers
-        .iter()
-        .map(|it| &it.name)
-        .filter(|name| left_out.iter().all(|it| it.0 != **name));
+    let peers = last.verdict.peers.iter().map(|it| &it.name);
+    let peers = peers.filter(|name| left_out.iter().all(|it| it.0 != **name));
     let evidence = Evidence::of_answers(locals.chain(peers).map(|it| (it, 1)), last.elapsed)?;
     Ok(left_out.iter().fold(evidence, |all, (peer, reason)| {
         all.leaving_out(peer, reason)

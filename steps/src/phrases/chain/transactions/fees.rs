@@ -18,7 +18,7 @@ use trellis_sessions::{
     chain::{ChainFeature, Defect, FeeTerms, Payload, Witnesses, funding_wallet},
 };
 
-use super::{build_on, record, submit_to};
+use super::{build, record, submit_to};
 use crate::phrases::chain::{
     records::{named_transaction, recorded_transaction, require_evidence},
     wallets::wallet,
@@ -102,7 +102,7 @@ async fn underfunded(
         .map_err(|error| Absent::PaymentsOf(slice::from_ref(&payer.owner)).blame(&chain, error))?;
     let mut terms = FeeTerms::default();
     (terms.shortfall, terms.is_unsponsored) = (shortfall, true);
-    let mut built = build_on(world, terms, &payer, Payload::Payment(&[])).await?;
+    let mut built = build(world, terms, &payer, Payload::Payment(&[])).await?;
     record(world, alias.clone(), &built, None)?;
     named_transaction(world, &alias)?.debits = before.map(|before| (payer.owner, before));
     let answer = submit_to(world, &node, &alias).await?;
@@ -133,10 +133,8 @@ async fn underfunded(
 )]
 #[then(expr = "wallet {string} is debited exactly the fee of transaction {string} in {duration}")]
 async fn debited(world: &mut TrellisWorld, name: String, alias: String, within: Within) -> Verdict {
-    let (named, payer) = (
-        recorded_transaction(world, &alias)?,
-        wallet(world, &name).await?,
-    );
+    let named = recorded_transaction(world, &alias)?;
+    let payer = wallet(world, &name).await?;
     let debits = named.debits.filter(|(owner, _)| *owner == payer.owner);
     let (_, before) = debits
         .ok_or_else(|| StepError::mistake(format!("{alias:?} is not a self-transfer of {name}")))?;
@@ -265,6 +263,6 @@ pub(super) fn note_answer(
     };
     // Only the reader can tell whether the reason is the intended defect.
     world.attempt.progress.note(&text);
-    world.attempt.journal.note(text);
+    world.note(text);
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cucumber::gherkin::Step;
 use futures::future::join_all;
-use trellis_chain::{ChainView, Owner, SourceError, TxId};
+use trellis_chain::{ChainView, Owner, SourceError, TxId, Wallet};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, Operation};
 use trellis_harness::{
@@ -18,7 +18,7 @@ use trellis_harness::{
 use trellis_macros::phrase;
 use trellis_sessions::{
     Needs, StepError, StepResult,
-    chain::{ChainFeature, Payload, WalletView, funding_wallet},
+    chain::{ChainFeature, FeeTerms, Payload, WalletView, funding_wallet},
     until_admitted_once,
 };
 use trellis_settings::Dialect;
@@ -115,10 +115,8 @@ fn transfers(step: &Step) -> Result<Vec<Transfer>, String> {
             alias,
         })
     };
-    rows_of(step, TRANSFERS)?
-        .into_iter()
-        .map(transfer)
-        .collect()
+    let rows = rows_of(step, TRANSFERS)?;
+    rows.into_iter().map(transfer).collect()
 }
 
 /// Submits one transaction that pays several outputs of the same value to the funding wallet of the node.
@@ -147,7 +145,8 @@ async fn top_up(
     let to = funding_wallet(&world.resolve(&node).await?).name;
     let (payer, to) = (wallet(world, &from).await?, wallet(world, &to).await?);
     let outputs = vec![(to.owner, value); notes];
-    let built = build(world, &payer, Payload::Payment(&outputs)).await?;
+    let payload = Payload::Payment(&outputs);
+    let built = build(world, FeeTerms::default(), &payer, payload).await?;
     record(world, alias.clone(), &built, Some(from))?;
     submit(world, &payer, &built, &alias).await
 }
@@ -300,21 +299,13 @@ async fn drain_all(world: &TrellisWorld, mut wallets: Vec<WalletView>, to: &str)
     }
     if moved == 0 {
         let seen = chain.describe_wallets(&wallets);
-        world.no_effect(
-            "draining",
-            &format!("there are no outputs that can pay their fee; {seen}"),
-        );
+        let why = format!("there are no outputs that can pay their fee; {seen}");
+        world.no_effect("draining", &why);
     } else if world.suite.settings.dialect() == Dialect::LogosQa {
         let goal = "the transactions of the drain to be in blocks";
-        chain
-            .wait_for_wallets(
-                |_| None,
-                goal,
-                chain.included_within(),
-                &wallets,
-                trellis_chain::Wallet::is_idle,
-            )
-            .await?;
+        let within = chain.included_within();
+        let idle = chain.wait_for_wallets(|_| None, goal, within, &wallets, Wallet::is_idle);
+        idle.await?;
     }
     Ok(())
 }

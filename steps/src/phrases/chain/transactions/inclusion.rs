@@ -217,10 +217,8 @@ async fn not_included_for(
 fn note_earlier_finality(world: &TrellisWorld, alias: &str, id: &TxId) -> StepResult {
     let chain = world.chain()?;
     let is_hidden = |view: &ChainView| view.was_final(id) && !included_anywhere(view, id);
-    if chain
-        .chain()
-        .latest()
-        .is_some_and(|seen| is_hidden(&seen.snapshot))
+    if let Some(seen) = chain.chain().latest()
+        && is_hidden(&seen.snapshot)
     {
         let text = format!(
             "note: {alias:?} has been final on a node; this step judges only the running nodes"
@@ -254,13 +252,11 @@ async fn pending(world: &mut TrellisWorld, alias: String, within: Within, step: 
     let is_just_submitted = submitted_in + 1 == world.attempt.steps.begun;
     listed.retain(|_| is_just_submitted);
     let is_pending = |view: &ChainView| {
-        let has = |node: &NodeName| {
-            listed.contains(node)
-                || view
-                    .node(node.as_str())
-                    .is_some_and(|it| it.has_pending(&id))
-        };
-        nodes.iter().all(has)
+        let mut open = nodes.iter().filter(|node| !listed.contains(*node));
+        open.all(|node| {
+            view.node(node.as_str())
+                .is_some_and(|it| it.has_pending(&id))
+        })
     };
     let is_over = |view: &ChainView| {
         let mut open = nodes.iter().filter(|node| !listed.contains(*node));
@@ -359,11 +355,8 @@ async fn require_mempools(
     };
     let mut unread = None;
     for node in chain.running() {
-        match seen
-            .snapshot
-            .node(node.name().as_str())
-            .filter(|_| concerns(node.name()))
-        {
+        let view = seen.snapshot.node(node.name().as_str());
+        match view.filter(|_| concerns(node.name())) {
             Some(view) if view.mempool.is_none() => unread = Some(node),
             Some(view) if refutes(view) => return waited,
             _ => {}
@@ -397,18 +390,15 @@ fn is_final(view: &ChainView, id: &TxId, node: &str) -> bool {
 }
 
 fn included_anywhere(view: &ChainView, id: &TxId) -> bool {
-    let mut running = view.running();
-    running.any(|node| is_included(view, id, &node.name))
+    view.running().any(|node| is_included(view, id, &node.name))
 }
 
 fn pending_anywhere(view: &ChainView, id: &TxId) -> bool {
-    let mut running = view.running();
-    running.any(|node| node.has_pending(id))
+    view.running().any(|node| node.has_pending(id))
 }
 
 fn all_mempools_known(view: &ChainView) -> bool {
-    let mut running = view.running();
-    running.all(|node| node.mempool.is_some())
+    view.running().all(|node| node.mempool.is_some())
 }
 
 /// What a step says about a transaction.

@@ -17,7 +17,7 @@ use trellis_macros::phrase;
 use trellis_network::{Impairment, NetworkFault};
 use trellis_sessions::{StepError, StepResult};
 
-use super::{CUT, FAULT, RateText, cuts, delay, disturb, loss, partition_of, partitions};
+use super::{CUT, FAULT, RateText, cuts, delay, inject, loss, partition_of, partitions};
 
 parameter!(PortName);
 
@@ -182,6 +182,6 @@ impl PortName {
     }
 
     async fn disturb(self, world: &TrellisWorld, fault: NetworkFault) -> StepResult {
-        disturb(world, fault.on_port(Some(self.0))).await
+        inject(world, fault.on_port(Some(self.0))).await
     }
 }

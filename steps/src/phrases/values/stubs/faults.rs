@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fmt::Write as _,
     ops::RangeInclusive,
 };
 
@@ -87,10 +86,8 @@ pub(super) fn expect_no_request(world: &mut TrellisWorld, stub: &NodeName, like:
 }
 
 fn describe(stub: &NodeName, UnmetRule { rule, missed }: &UnmetRule) -> String {
-    let mut requests = rule.like.clone();
-    if let Some(condition) = &rule.having {
-        let _ = write!(requests, " having {condition}");
-    }
+    let having = rule.having.as_ref().map(|it| format!(" having {it}"));
+    let requests = rule.like.clone() + &having.unwrap_or_default();
     let fault = match rule.status {
         400.. => format!("status {}", rule.status),
         _ => "delay".to_owned(),
