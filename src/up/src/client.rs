@@ -85,7 +85,7 @@ impl ClusterClient {
     /// # Errors
     /// A supervisor that does not answer.
     pub async fn status(&self) -> Result<ClusterStatus, ClientError> {
-        self.send(self.http.get("http://supervisor/status")).await
+        self.get("status").await
     }
 
     /// Its members, and then each dependency. Empty while it starts or ends.
@@ -93,7 +93,7 @@ impl ClusterClient {
     /// # Errors
     /// A supervisor that does not answer.
     pub async fn parts(&self) -> Result<Vec<ClusterPart>, ClientError> {
-        match self.send(self.http.get("http://supervisor/parts")).await {
+        match self.get("parts").await {
             Err(ClientError::Refused { .. }) => Ok(Vec::new()),
             parts => parts,
         }
@@ -101,8 +101,7 @@ impl ClusterClient {
 
     /// Lets the supervisor check once whether `node` is ready.
     pub(crate) async fn probe(&self, node: &NodeName) -> Result<Probe, ClientError> {
-        let url = format!("http://supervisor/nodes/{node}/probe");
-        let problem: Option<String> = self.send(self.http.get(url)).await?;
+        let problem: Option<String> = self.get(&format!("nodes/{node}/probe")).await?;
         Ok(problem.map_or(Probe::Ready, Probe::NotYet))
     }
 
@@ -111,8 +110,7 @@ impl ClusterClient {
     /// # Errors
     /// A refusal or failure, or a supervisor that does not answer.
     pub async fn act(&self, node: &NodeName, action: &Action) -> Result<ActionReport, ClientError> {
-        let request = self.http.post(format!("http://supervisor/nodes/{node}"));
-        self.send(request.json(action)).await
+        self.post(&format!("nodes/{node}"), action).await
     }
 
     /// Executes `action`, and returns the faults and the links as text.
@@ -120,8 +118,7 @@ impl ClusterClient {
     /// # Errors
     /// As for [`ClusterClient::act`].
     pub async fn network(&self, action: &NetworkAction) -> Result<String, ClientError> {
-        let request = self.http.post("http://supervisor/network");
-        self.send(request.json(action)).await
+        self.post("network", action).await
     }
 
     /// The last `lines` log lines of a node, at most ten thousand.
@@ -129,8 +126,7 @@ impl ClusterClient {
     /// # Errors
     /// As for [`ClusterClient::act`].
     pub async fn log(&self, node: &NodeName, lines: usize) -> Result<LogTail, ClientError> {
-        let url = format!("http://supervisor/nodes/{node}/log?lines={lines}");
-        let (source, lines) = self.send(self.http.get(url)).await?;
+        let (source, lines) = self.get(&format!("nodes/{node}/log?lines={lines}")).await?;
         Ok(LogTail { source, lines })
     }
 

@@ -53,7 +53,7 @@ pub enum UpError {
 #[derive(Debug, Error)]
 pub enum ClientError {
     /// There is no such cluster.
-    #[error("no cluster {}is up; {}", name.as_ref().map_or_else(String::new, |name| format!("{name} ")), alternatives(up))]
+    #[error("no cluster {}is up; {}", name.as_ref().map_or_default(|name| format!("{name} ")), alternatives(up))]
     NotUp {
         /// The name, if one was given.
         name: Option<ClusterName>,

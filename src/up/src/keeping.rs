@@ -10,8 +10,8 @@ use std::{
 use tokio::{net::UnixListener, sync::watch, task::JoinHandle, time::timeout};
 use tokio_util::sync::CancellationToken;
 use trellis_bootstrap::{
-    Application, AttachProvider, BootstrapError, Deployer, FaultSupport, Progress, RunLedger,
-    in_one_line,
+    Application, AttachProvider, BootstrapError, Deployer, FaultSupport, Progress, Resource,
+    RunLedger, in_one_line,
 };
 use trellis_domain::{
     ClusterName, NodeKinds, NodeName, Ownership, RunId, ScenarioSpec, VerdictKind,
@@ -172,11 +172,8 @@ fn left_behind(ledger: &RunLedger) -> Option<String> {
         Ok(left) => left,
         Err(error) => return Some(in_one_line(&error)),
     };
-    let left: Vec<String> = left
-        .iter()
-        .map(|resource| format!("{} {} ({})", resource.kind, resource.id, resource.backend))
-        .collect();
-    let list = left.join(", ");
+    let shown = |Resource { backend, kind, id }: &Resource| format!("{kind} {id} ({backend})");
+    let list = left.iter().map(shown).collect::<Vec<_>>().join(", ");
     (!left.is_empty()).then(|| format!("left behind: {list}; `trellis clean` removes it"))
 }
 

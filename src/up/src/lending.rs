@@ -4,13 +4,7 @@
 
 use std::{collections::BTreeMap, convert::Infallible, fs, sync::Arc, time::Duration};
 
-use axum::{
-    Json, Router,
-    body::Body,
-    extract::State,
-    http::{HeaderMap, StatusCode},
-    routing::post,
-};
+use axum::{Json, Router, body::Body, extract::State, http::HeaderMap, routing::post};
 use futures::{StreamExt as _, stream};
 use parking_lot::Mutex;
 use tokio::{
@@ -23,7 +17,7 @@ use trellis_domain::{NodeHandle, NodeName, NodeState, ReadinessPolicy};
 use trellis_network::{Counters, NetworkState};
 use trellis_runtime::{Cluster, OperationError};
 
-use crate::server::{ApiResult, ClusterServer, Shared, refuse};
+use crate::server::{ApiResult, ClusterServer, Refusal, Shared, refuse};
 
 /// The numbers of `sequence` that are left out after a scenario that has not said how many it used.
 const SEQUENCE_GAP: u64 = 10_000_000;
@@ -64,22 +58,16 @@ async fn lend(
     State(server): Shared,
     headers: HeaderMap,
     Json(may_change): Json<bool>,
-) -> Result<Body, (StatusCode, String)> {
+) -> Result<Body, Refusal> {
     let cluster = server.cluster()?;
     server.note_request(&headers, "run a scenario");
     let (grant, granted) = oneshot::channel();
     let over = CancellationToken::new();
     let is_held = over.clone().drop_guard();
-    let held = hold(
-        Arc::clone(&server),
-        cluster.clone(),
-        may_change,
-        grant,
-        over.clone(),
-    );
+    let ending = refuse(format!("{} is being ended", server.name));
+    let held = hold(server, cluster.clone(), may_change, grant, over.clone());
     cluster.tasks().spawn("lease", held);
-    let ending = |_| refuse(format!("{} is being ended", server.name));
-    let terms = granted.await.map_err(ending)?.map_err(refuse)?;
+    let terms = granted.await.map_err(|_| ending)?.map_err(refuse)?;
     let rest = async move {
         over.cancelled().await;
         drop(is_held);
@@ -157,13 +145,13 @@ async fn prepare(
 ) -> Result<String, DynError> {
     restore(cluster, wanted).await?;
     for part in in_order_of_start(cluster) {
+        let within = part.spec().ready_within;
         if part.renew_programs(may_change).await? {
-            let within = part.spec().ready_within;
             part.await_ready(ReadinessPolicy::AllReady, within).await?;
         }
         if let Some(provisioning) = part.app().provisioning() {
             provisioning
-                .reset(&managed(part), may_change, part.spec().ready_within)
+                .reset(&managed(part), may_change, within)
                 .await?;
         }
     }
@@ -253,7 +241,7 @@ async fn ended(
     Ok(Json(ended))
 }
 
-fn network_of(server: &ClusterServer) -> Result<Arc<dyn NetworkControl>, (StatusCode, String)> {
+fn network_of(server: &ClusterServer) -> Result<Arc<dyn NetworkControl>, Refusal> {
     let cluster = server.cluster()?;
     let network = cluster.links().ok().map(|it| it.control().clone());
     network.ok_or_else(|| refuse("it was started without --network-faults"))
@@ -261,8 +249,7 @@ fn network_of(server: &ClusterServer) -> Result<Arc<dyn NetworkControl>, (Status
 
 async fn look_at_network(State(server): Shared) -> ApiResult<(Vec<NodeName>, Counters)> {
     let network = network_of(&server)?;
-    let counters = network.counters().await;
-    let counters = counters.map_err(|error| refuse(error.to_string()))?;
+    let counters = network.counters().await.map_err(refuse)?;
     Ok(Json((network.nodes().await, counters)))
 }
 
@@ -277,8 +264,7 @@ async fn apply(State(server): Shared, Json(state): Json<NetworkState>) -> ApiRes
         ));
     }
     *lending.network.lock() = Some(Arc::clone(&network));
-    let applied = network.apply(&state).await;
-    applied.map(Json).map_err(|error| refuse(error.to_string()))
+    network.apply(&state).await.map(Json).map_err(refuse)
 }
 
 async fn end(State(server): Shared, Json(sequence): Json<u64>) -> ApiResult<()> {

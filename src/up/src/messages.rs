@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use serde::{Deserialize, Serialize};
+use trellis_bootstrap::DiscoveredNode;
 use trellis_domain::{
     AppName, CapabilitySet, ClusterName, Endpoint, NodeKinds, NodeName, Operation,
 };
@@ -157,4 +158,15 @@ pub struct NodeStatus {
     pub incarnation: u32,
     /// The last log lines, if it ended by itself.
     pub log: Vec<String>,
+}
+
+impl From<NodeStatus> for DiscoveredNode {
+    fn from(node: NodeStatus) -> Self {
+        Self {
+            name: node.name,
+            endpoints: node.endpoints.into_iter().collect(),
+            credential: None,
+            capabilities: node.capabilities,
+        }
+    }
 }

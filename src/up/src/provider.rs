@@ -4,9 +4,8 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use tokio::time::timeout;
 use trellis_bootstrap::{
-    Address, AttachError, AttachProvider, ClusterLayout, DiscoveredNode, Discovery, DynError,
-    Instance, LogTail, MissingNode, NodeAction, NodeOperations, Probe, ProviderError, StopReport,
-    in_one_line,
+    Address, AttachError, AttachProvider, ClusterLayout, Discovery, DynError, Instance, LogTail,
+    MissingNode, NodeAction, NodeOperations, Probe, ProviderError, StopReport, in_one_line,
 };
 use trellis_domain::{Capability, CapabilitySet, NodeName, Operation, Permit};
 use trellis_macros::async_trait;
@@ -115,18 +114,12 @@ impl AttachProvider for UpClusters {
             status.nodes
         };
         let (running, down): (Vec<_>, Vec<_>) = nodes.into_iter().partition(|node| node.is_running);
-        let discovered = |node: NodeStatus| DiscoveredNode {
-            name: node.name,
-            endpoints: node.endpoints.into_iter().collect(),
-            credential: None,
-            capabilities: node.capabilities,
-        };
         let missing = |node: NodeStatus| MissingNode {
             name: node.name,
             why: node.state,
         };
         Ok(Discovery {
-            nodes: running.into_iter().map(discovered).collect(),
+            nodes: running.into_iter().map(Into::into).collect(),
             missing: down.into_iter().map(missing).collect(),
             operations: Some(Arc::new(UpOperations(client))),
         })

@@ -82,10 +82,8 @@ pub(crate) fn create_run_folder(folder: &Path) -> io::Result<()> {
         .recursive(true)
         .mode(0o700)
         .create(folder)?;
-    fs::write(
-        folder.join(PROJECT),
-        project_folder()?.as_os_str().as_encoded_bytes(),
-    )
+    let project = project_folder()?;
+    fs::write(folder.join(PROJECT), project.as_os_str().as_encoded_bytes())
 }
 
 /// Whether `run` was started in the project of this process.
@@ -115,13 +113,10 @@ pub fn remove_leftovers(state: &Path) -> io::Result<()> {
     let newer = newer_runs(state);
     for folder in folders {
         let name = folder.file_name();
-        let has_ledger = runs.live.iter().any(|run| *run.as_str() == *name)
-            || newer.iter().any(|(run, _)| *run.as_str() == *name)
-            || runs
-                .abandoned
-                .iter()
-                .any(|run| *run.run().as_str() == *name);
-        if !has_ledger {
+        let mut ledgers = (runs.live.iter())
+            .chain(newer.iter().map(|(run, _)| run))
+            .chain(runs.abandoned.iter().map(AbandonedRun::run));
+        if !ledgers.any(|run| *run.as_str() == *name) {
             match remove_if_run_folder(&folder) {
                 // Its supervisor removed it.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}

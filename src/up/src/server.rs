@@ -46,8 +46,9 @@ pub(crate) struct ClusterServer {
 }
 
 pub(crate) type Shared = State<Arc<ClusterServer>>;
+pub(crate) type Refusal = (StatusCode, String);
 /// A response, or the reason for a refusal.
-pub(crate) type ApiResult<T> = Result<Json<T>, (StatusCode, String)>;
+pub(crate) type ApiResult<T> = Result<Json<T>, Refusal>;
 
 pub(crate) fn router(server: Arc<ClusterServer>) -> Router {
     Router::new()
@@ -62,13 +63,13 @@ pub(crate) fn router(server: Arc<ClusterServer>) -> Router {
         .with_state(server)
 }
 
-pub(crate) fn refuse(reason: impl Into<String>) -> (StatusCode, String) {
-    (StatusCode::CONFLICT, reason.into())
+pub(crate) fn refuse(reason: impl ToString) -> Refusal {
+    (StatusCode::CONFLICT, reason.to_string())
 }
 
 impl ClusterServer {
     /// The cluster, while it can be used.
-    pub(crate) fn cluster(&self) -> Result<Cluster, (StatusCode, String)> {
+    pub(crate) fn cluster(&self) -> Result<Cluster, Refusal> {
         match &*self.stage.borrow() {
             _ if self.end.is_cancelled() => Err(refuse(format!("{} is being ended", self.name))),
             (Phase::Running, Some(cluster)) => Ok(cluster.clone()),
@@ -77,7 +78,7 @@ impl ClusterServer {
     }
 
     /// The cluster that has `node`: that of the members, or that of a dependency.
-    fn cluster_of(&self, node: &NodeName) -> Result<Cluster, (StatusCode, String)> {
+    fn cluster_of(&self, node: &NodeName) -> Result<Cluster, Refusal> {
         let cluster = self.cluster()?;
         let found = cluster.of_node(node);
         found.node(node).map_err(|mut unknown| {
@@ -86,7 +87,7 @@ impl ClusterServer {
                 .iter()
                 .map(|it| it.name().clone())
                 .collect();
-            refuse(unknown.to_string())
+            refuse(unknown)
         })?;
         Ok(found.clone())
     }
@@ -143,9 +144,7 @@ async fn part(cluster: &Cluster) -> ClusterPart {
 /// Why a node that answers is not ready; nothing if it is.
 async fn probe(State(server): Shared, Path(node): Path<NodeName>) -> ApiResult<Option<String>> {
     let cluster = server.cluster_of(&node)?;
-    let node = cluster
-        .node(&node)
-        .map_err(|error| refuse(error.to_string()))?;
+    let node = cluster.node(&node).map_err(refuse)?;
     if !node.state.is_running() {
         return Err(refuse(format!("{node} is {}", node.state)));
     }
@@ -194,9 +193,8 @@ async fn log(
     Query(query): Query<LogQuery>,
 ) -> ApiResult<(String, Vec<String>)> {
     let cluster = server.cluster_of(&node)?;
-    let tail = cluster
-        .log_tail(&node, query.lines.min(LOG_LINES_MAX))
-        .await;
+    let lines = query.lines.min(LOG_LINES_MAX);
+    let tail = cluster.log_tail(&node, lines).await;
     let tail = tail.map_err(|error| refuse(in_one_line(&error)))?;
     Ok(Json((tail.source, tail.lines)))
 }
@@ -214,7 +212,7 @@ async fn act(
         _ => String::new(),
     };
     server.note_request(&headers, &format!("{operation} {node}{changes}"));
-    let work = |cluster: Cluster| async move { execute(&cluster, &node, action).await };
+    let work = execute(cluster.clone(), node, action);
     complete(&server, &cluster, &operation.to_string(), work).await
 }
 
@@ -229,30 +227,28 @@ async fn network(
         NetworkAction::Inject(fault) => server.note_request(&headers, &fault.to_string()),
         NetworkAction::Heal => server.note_request(&headers, "heal the network"),
     }
-    let work = |cluster: Cluster| async move {
-        match action {
-            NetworkAction::Show => {}
-            NetworkAction::Inject(fault) => fault.inject(&cluster).await?,
-            NetworkAction::Heal => cluster.links()?.heal_all().await?,
-        }
-        let described = cluster.links().ok().and_then(|it| it.describe(LINKS_MAX));
-        Ok(described.unwrap_or_else(|| "network: no fault so far".to_owned()))
-    };
+    let work = change_network(cluster.clone(), action);
     complete(&server, &cluster, "network", work).await
 }
 
+async fn change_network(cluster: Cluster, action: NetworkAction) -> Result<String, OperationError> {
+    match action {
+        NetworkAction::Show => {}
+        NetworkAction::Inject(fault) => fault.inject(&cluster).await?,
+        NetworkAction::Heal => cluster.links()?.heal_all().await?,
+    }
+    let described = cluster.links().ok().and_then(|it| it.describe(LINKS_MAX));
+    Ok(described.unwrap_or_else(|| "network: no fault so far".to_owned()))
+}
+
 /// Runs `work` as a task of the cluster, so that it does not stop halfway when the client goes away.
-async fn complete<T, F>(
+async fn complete<T: Send + 'static>(
     server: &ClusterServer,
     cluster: &Cluster,
     name: &str,
-    work: impl FnOnce(Cluster) -> F,
-) -> ApiResult<T>
-where
-    T: Send + 'static,
-    F: Future<Output = Result<T, OperationError>> + Send + 'static,
-{
-    let ((sender, result), work) = (oneshot::channel(), work(cluster.clone()));
+    work: impl Future<Output = Result<T, OperationError>> + Send + 'static,
+) -> ApiResult<T> {
+    let (sender, result) = oneshot::channel();
     let lending = Arc::clone(&server.lending);
     let task = async move {
         let _operation = lending.operations.read().await;
@@ -272,10 +268,11 @@ where
 }
 
 async fn execute(
-    cluster: &Cluster,
-    node: &NodeName,
+    cluster: Cluster,
+    node: NodeName,
     action: Action,
 ) -> Result<ActionReport, OperationError> {
+    let node = &node;
     let mut report = ActionReport::default();
     let mut started = |node: NodeHandle, verb: &str| {
         report.instance.clone_from(&node.instance);

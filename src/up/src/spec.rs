@@ -34,13 +34,16 @@ pub struct UpSpec {
     pub on: Option<String>,
     name: Option<ClusterName>,
     nodes: Nodes,
-    kinds: Option<KindCounts>,
+    /// The kinds of its nodes.
+    pub kinds: Option<KindCounts>,
     attach: Option<ClusterSettings>,
     external: BTreeMap<NodeName, NodeSettings>,
-    initial_peers: Vec<String>,
+    /// The addresses of peers outside the cluster, in the form of the application, or as `env(NAME)`.
+    pub initial_peers: Vec<String>,
     readiness: Option<Readiness>,
+    /// The time for its nodes to get ready; the application has a default.
     #[serde(deserialize_with = "deserialize_duration")]
-    ready_within: Option<Duration>,
+    pub ready_within: Option<Duration>,
     #[serde(rename = "version")]
     _version: Option<FileVersion>,
 }
@@ -212,11 +215,6 @@ impl UpSpec {
         self.attach.is_some()
     }
 
-    /// The addresses of peers outside the cluster, in the form of the application, or as `env(NAME)`.
-    pub fn initial_peers(&self) -> &[String] {
-        &self.initial_peers
-    }
-
     /// Reads the file.
     ///
     /// # Errors
@@ -235,13 +233,6 @@ impl UpSpec {
             nodes: Nodes::Numbered(count),
             ..Self::default()
         }
-    }
-
-    /// The same with the kinds of its nodes.
-    #[must_use]
-    pub fn with_kinds(self, kinds: KindCounts) -> Self {
-        let kinds = Some(kinds);
-        Self { kinds, ..self }
     }
 
     /// The kinds of the nodes to start, in the order of their names.
@@ -321,13 +312,6 @@ impl UpSpec {
         spec.readiness = self.readiness.map_or(ReadinessPolicy::AllReady, Into::into);
         spec.ready_within = self.ready_within.unwrap_or(spec.ready_within);
         Ok(spec)
-    }
-
-    /// Takes the `ready_within` of its application, unless it has its own.
-    #[must_use]
-    pub fn or_ready_within(mut self, within: Option<Duration>) -> Self {
-        self.ready_within = self.ready_within.or(within);
-        self
     }
 }
 

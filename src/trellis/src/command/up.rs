@@ -59,13 +59,9 @@ pub(crate) fn run(
     arguments: &Arguments,
 ) -> Result<(), Failure> {
     let settings = state.settings()?;
-    let (spec, app) = load(trellis, &settings, arguments)?;
-    let spec = arguments
-        .kinds
-        .iter()
-        .cloned()
-        .fold(spec, UpSpec::with_kinds);
-    let spec = spec.or_ready_within(app.ready_within());
+    let (mut spec, app) = load(trellis, &settings, arguments)?;
+    spec.kinds = arguments.kinds.clone().or(spec.kinds);
+    spec.ready_within = spec.ready_within.or(app.ready_within());
     let kinds = spec.kinds()?;
     let on = arguments.on.as_deref().or(spec.on.as_deref());
     let deployer = trellis.find_backend(on, &settings)?;
@@ -79,11 +75,9 @@ pub(crate) fn run(
     let (application, mut options) = deploy(app.clone(), &scenario, chain, settings.clone())
         .map_err(|error| Failure::usage(error.to_string()))?;
     options.kinds = kinds;
-    options.faults.network = arguments.network_faults;
-    options
-        .faults
-        .set_outside_peers(&peers)
-        .map_err(Failure::usage)?;
+    let faults = &mut options.faults;
+    faults.network = arguments.network_faults;
+    faults.set_outside_peers(&peers).map_err(Failure::usage)?;
     let name = arguments.name.clone().map_or_else(|| spec.name(), Ok)?;
     let folder = settings.state_folder();
     let mut attach = crate::backends::attach_providers(&settings);
@@ -145,10 +139,8 @@ fn load(
     let mut registry = registry;
     #[cfg(feature = "docker")]
     if spec.attaches() {
-        registry.add(
-            crate::AppSource::Code,
-            crate::ComposeServices::default().into(),
-        );
+        let services = crate::ComposeServices::default();
+        registry.add(crate::AppSource::Code, services.into());
     }
     let name = spec.app.as_ref().map(AppName::as_str);
     let app = registry.choose(name.or(settings.app.as_deref()))?;
@@ -162,11 +154,8 @@ fn deploy(
     chain: ChainOptions,
     settings: RunSettings,
 ) -> StepResult<(Arc<dyn Application>, UpOptions)> {
-    let deployment = app
-        .chain
-        .as_ref()
-        .map(|app| app.deploy(&chain))
-        .transpose()?;
+    let deployment = app.chain.as_ref().map(|app| app.deploy(&chain));
+    let deployment = deployment.transpose()?;
     let application = deployment
         .as_ref()
         .map_or_else(|| Arc::clone(app.application()), |it| it.application());

@@ -55,7 +55,7 @@ fn initial_peers(file: &UpSpec) -> Result<Vec<String>, Failure> {
             file.file.display()
         ))),
     };
-    file.initial_peers().iter().map(resolve).collect()
+    file.initial_peers.iter().map(resolve).collect()
 }
 
 /// Whether the address of `node` for its peers is known.
