@@ -31,6 +31,7 @@ use std::{
 };
 
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use readable::joined;
 use trellis_bootstrap::{Deployer, raise_open_files};
 use trellis_domain::ClusterName;
 use trellis_sessions::{AppRegistry, AppSource, ScenarioApp};
@@ -242,18 +243,15 @@ impl Trellis {
         name: Option<&str>,
         settings: &RunSettings,
     ) -> Result<Arc<dyn Deployer>, Failure> {
-        let first = self.backends().next().map_or("", |(name, _)| name);
-        let wanted = name.or(settings.on.as_deref()).unwrap_or(first);
-        let (_, make) = self
-            .backends()
-            .find(|(name, _)| *name == wanted)
-            .ok_or_else(|| {
-                let known: Vec<&str> = self.backends().map(|(name, _)| name).collect();
-                Failure::usage(format!(
-                    "there is no backend {wanted:?}; known: {}",
-                    known.join(", ")
-                ))
-            })?;
+        let wanted = name.or(settings.on.as_deref());
+        let mut backends = self.backends();
+        let Some((_, make)) = backends.find(|(name, _)| wanted.is_none_or(|it| it == *name)) else {
+            let wanted = wanted.unwrap_or_default();
+            let known = joined(self.backends().map(|(name, _)| name), ", ");
+            return Err(Failure::usage(format!(
+                "there is no backend {wanted:?}; known: {known}"
+            )));
+        };
         Ok(make(settings))
     }
 }

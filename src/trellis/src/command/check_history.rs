@@ -42,10 +42,8 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let is_imported = arguments
-        .file
-        .extension()
-        .is_some_and(|it| it.eq_ignore_ascii_case("edn"));
+    let extension = arguments.file.extension();
+    let is_imported = extension.is_some_and(|it| it.eq_ignore_ascii_case("edn"));
     let (history, mut notes) = if is_imported {
         import(&arguments.file, arguments.initial_value.clone())?
     } else {
@@ -147,14 +145,12 @@ fn import(path: &Path, initial: Option<InitialValue>) -> Result<(History, Vec<St
     let file = File::open(path).map_err(unreadable)?;
     let length = file.metadata().map_err(unreadable)?.len();
     let mut bytes = Vec::new();
+    if length <= EDN_BYTES_MAX {
+        let mut limited = file.take(EDN_BYTES_MAX + 1);
+        limited.read_to_end(&mut bytes).map_err(unreadable)?;
+    }
     // A pipe has no length.
-    if length > EDN_BYTES_MAX
-        || file
-            .take(EDN_BYTES_MAX + 1)
-            .read_to_end(&mut bytes)
-            .map_err(unreadable)? as u64
-            > EDN_BYTES_MAX
-    {
+    if length.max(bytes.len() as u64) > EDN_BYTES_MAX {
         return Err(Failure::usage(format!(
             "{shown} has more than {} MiB; check its keys in separate files",
             EDN_BYTES_MAX >> 20

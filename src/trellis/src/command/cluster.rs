@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use clap::Args;
 use serde_json::{Value, json};
-use trellis_domain::{ClusterName, NodeName};
+use trellis_domain::ClusterName;
 use trellis_up::{
     ClientError, ClusterClient, ClusterPart, ClusterStatus, NodeStatus, Phase, Released,
     known_clusters,
@@ -94,14 +94,9 @@ fn as_json((name, status): &StatusEntry) -> Value {
             if let Some(fields) = value.as_object_mut() {
                 fields.remove("table");
             }
-            value["nodes"] = status
-                .nodes
-                .iter()
-                .map(|node| node_json(node, parts))
-                .collect();
-            value["dependencies"] = dependencies(parts)
-                .map(|node| node_json(node, parts))
-                .collect();
+            let shown = |node| node_json(node, parts);
+            value["nodes"] = status.nodes.iter().map(shown).collect();
+            value["dependencies"] = dependencies(parts).map(shown).collect();
             value
         }
         Err(error) => json!({"name": name, "phase": "unknown", "why": error.to_string()}),
@@ -121,17 +116,10 @@ fn as_text((name, status): &StatusEntry) -> String {
     let age = humantime::format_duration(Duration::from_secs(status.up_for_seconds));
     let (app, spec, pid, table) = (&status.app, &status.spec, status.pid, &status.table);
     let mut text = format!("{name} {phase} ({app} from {spec}, for {age}, pid {pid})\n{table}");
-    for node in status
-        .nodes
-        .iter()
-        .chain(dependencies(parts))
-        .filter(|node| !node.log.is_empty())
-    {
-        text = format!(
-            "{text}\nlast log lines of {}:\n  | {}",
-            node.name,
-            node.log.join("\n  | ")
-        );
+    let nodes = status.nodes.iter().chain(dependencies(parts));
+    for NodeStatus { name, log, .. } in nodes.filter(|node| !node.log.is_empty()) {
+        let lines = log.join("\n  | ");
+        text = format!("{text}\nlast log lines of {name}:\n  | {lines}");
     }
     text.trim_end().to_owned()
 }
@@ -166,8 +154,7 @@ pub(crate) fn report(
         ("not touched", released.untouched),
     ] {
         if !nodes.is_empty() {
-            let nodes: Vec<&str> = nodes.iter().map(NodeName::as_str).collect();
-            text = format!("{text}; {label} {}", nodes.join(", "));
+            text = format!("{text}; {label} {}", readable::joined(nodes, ", "));
         }
     }
     print(&text);

@@ -56,13 +56,9 @@ pub(crate) fn run(state: &StateArguments, arguments: &Arguments) -> Result<(), F
         Some(Record::Views(whole)) => return print_json(&whole),
     };
     if !folder.is_dir() {
-        return Err(Failure::new(
-            NOT_FOUND,
-            format!(
-                "there is no run in {}; specify the folder that the run printed",
-                folder.display()
-            ),
-        ));
+        let folder = folder.display();
+        let text = format!("there is no run in {folder}; specify the folder that the run printed");
+        return Err(Failure::new(NOT_FOUND, text));
     }
     if arguments.html {
         return print_result(write_page(&folder)?.display());

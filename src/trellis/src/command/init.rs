@@ -3,7 +3,7 @@
 mod editor;
 mod web;
 
-use std::{fs, path::Path};
+use std::path::Path;
 
 use clap::Args;
 use trellis_systems::Starter;
@@ -51,11 +51,8 @@ pub(crate) fn run(trellis: Trellis, arguments: &Arguments) -> Result<(), Failure
     };
     let known = Starter::find(program);
     let file = Path::new(program).file_name().unwrap_or_default();
-    let default = known.map_or_else(
-        || file.to_string_lossy().into_owned(),
-        |known| known.name.to_owned(),
-    );
-    let name = arguments.name.clone().unwrap_or(default);
+    let name = arguments.name.as_deref().or(known.map(|it| it.name));
+    let name = name.map_or_else(|| file.to_string_lossy().into_owned(), str::to_owned);
     if let Err(error) = name.parse::<trellis_domain::AppName>() {
         return Err(Failure::usage(format!(
             "{error}; choose a name with --name"
@@ -93,9 +90,7 @@ pub(crate) fn run(trellis: Trellis, arguments: &Arguments) -> Result<(), Failure
         )));
     }
     for (path, text) in &files {
-        let folder = Path::new(path).parent().unwrap_or(Path::new(""));
-        fs::create_dir_all(folder)?;
-        fs::write(path, text)?;
+        editor::write(path, text)?;
         print_progress(format_args!("wrote {path}"));
     }
     editor::write_files(trellis)?;
@@ -216,6 +211,8 @@ fn feature(name: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use trellis_apps::AppFile;
 
     use super::*;

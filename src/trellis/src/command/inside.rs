@@ -44,11 +44,8 @@ pub(super) fn run(run: &RemoteRun<'_>, arguments: &[OsString]) -> Result<ExitCod
     block_on(async {
         let stop = CancellationToken::new();
         cancel_on_signal(stop.clone(), Arc::new(Console::new(false)))?;
-        let code = job
-            .run(Arc::clone(&ledger), &out, &stop, |line| {
-                print_progress(line);
-            })
-            .await;
+        let print = |line: &str| print_progress(line);
+        let code = job.run(Arc::clone(&ledger), &out, &stop, print).await;
         ledger.close()?;
         Ok(code?.into())
     })?
@@ -90,21 +87,15 @@ fn files(run: &RemoteRun<'_>) -> Result<Vec<ArtifactFile>, Failure> {
         }
     }
     // Programs are in images.
-    paths.retain(|path| {
-        !run.apps
-            .iter()
-            .any(|app| app.program.as_ref() == Some(path))
-    });
+    for program in run.apps.iter().flat_map(|app| &app.program) {
+        paths.remove(program);
+    }
     paths.into_iter().map(read).collect()
 }
 
 fn read(path: PathBuf) -> Result<ArtifactFile, Failure> {
-    let failed = |reason: String| {
-        Failure::usage(format!(
-            "cannot send {} to the cluster: {reason}",
-            path.display()
-        ))
-    };
+    let shown = path.display();
+    let failed = |reason| Failure::usage(format!("cannot send {shown} to the cluster: {reason}"));
     let relative = path.strip_prefix(env::current_dir()?).ok();
     let relative = relative.filter(|it| it.components().all(|part| part != Component::ParentDir));
     let relative =

@@ -12,7 +12,7 @@ use clap::Args;
 use serde_json::json;
 use tokio::time::interval;
 use tokio_util::sync::CancellationToken;
-use trellis_domain::{Evidence, VerdictKind};
+use trellis_domain::{Evidence, KindCounts, VerdictKind};
 use trellis_report::{ClusterEvent, Event, EventReader};
 use trellis_scenario::{Context, Failure as ScenarioFailure, Report, RequestSummary, ScenarioFile};
 
@@ -81,10 +81,7 @@ pub(crate) fn run(
         .build();
     let scenario = scenario.map_err(|errors| Failure::usage(errors.to_string()))?;
     if file.nodes > 0 {
-        let kinds = file
-            .kinds
-            .iter()
-            .flat_map(trellis_domain::KindCounts::kinds);
+        let kinds = file.kinds.iter().flat_map(KindCounts::kinds);
         super::require_programs(&app, kinds, &*deployer)?;
     }
     let console = Arc::new(Console::new(arguments.json));
@@ -184,10 +181,8 @@ fn print(
     } else {
         "failed"
     };
-    print_result(format_args!(
-        "{scenario}: {result} after {:.1}s",
-        took.as_secs_f64()
-    ))?;
+    let seconds = took.as_secs_f64();
+    print_result(format_args!("{scenario}: {result} after {seconds:.1}s"))?;
     if *requests != RequestSummary::default() {
         print_result(requests)?;
     }
@@ -196,10 +191,7 @@ fn print(
         print_result(readable::text(&line))?;
     }
     for failure in failures {
-        print_result(format_args!(
-            "  {}",
-            failure.to_string().replace('\n', "\n    ")
-        ))?;
+        print_result(format!("  {failure}").replace('\n', "\n    "))?;
     }
     if let Some(kind) = kind {
         print_result(format_args!("  kind: {kind} ({})", kind.meaning()))?;

@@ -95,10 +95,8 @@ pub(crate) fn run(
                 let within = arguments.within.unwrap_or(SYNCED_WITHIN);
                 waited = Some(wait(&watch, within, &mut output).await?);
             }
-            let Some(duration) = arguments
-                .duration
-                .filter(|_| waited.as_ref().is_none_or(|it| it.code == 0))
-            else {
+            let may_go_on = waited.as_ref().is_none_or(|it| it.code == 0);
+            let Some(duration) = arguments.duration.filter(|_| may_go_on) else {
                 return Ok(waited);
             };
             tokio::select! {
@@ -112,20 +110,18 @@ pub(crate) fn run(
             _ = stopped => Ok(None),
         }
     })??;
-    let Some(Outcome {
-        code,
-        says,
-        mut line,
-        context,
-    }) = outcome
-    else {
+    let Some(mut outcome) = outcome else {
         output.print_last(json!({"verdict": "interrupted"}), INTERRUPTED);
         return Err(Failure::new(INTERRUPTED, "interrupted before a verdict"));
     };
-    line["says"] = json!(says);
-    output.print_last(line, code);
+    let (code, says) = (outcome.code, outcome.says);
+    outcome.line["says"] = json!(says);
+    output.print_last(outcome.line, code);
     if code != 0 {
-        return Err(Failure::new(code, readable::line(&(context + &says))));
+        return Err(Failure::new(
+            code,
+            readable::line(&(outcome.context + &says)),
+        ));
     }
     if !arguments.json {
         print_progress(readable::line(&says));

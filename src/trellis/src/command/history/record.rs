@@ -61,8 +61,6 @@ fn read_about(file: &Path) -> Result<Map<String, Value>, Failure> {
 
 fn damaged(file: &Path, error: &io::Error) -> Failure {
     let file = file.display();
-    Failure::new(
-        FAILED,
-        format!("the record is damaged: cannot read {file}: {error}"),
-    )
+    let text = format!("the record is damaged: cannot read {file}: {error}");
+    Failure::new(FAILED, text)
 }

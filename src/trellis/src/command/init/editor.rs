@@ -64,12 +64,8 @@ fn update_settings() -> io::Result<bool> {
         let list = settings.array_value_or_create(key);
         let list = list.ok_or_else(|| io::Error::other(format!("{key} is not a list")))?;
         let text = |node: &CstNode| node.as_string_lit()?.decoded_value().ok();
-        if !list
-            .elements()
-            .iter()
-            .filter_map(text)
-            .any(|it| it == entry)
-        {
+        let is_entry = |node: &CstNode| text(node).is_some_and(|it| it == entry);
+        if !list.elements().iter().any(is_entry) {
             list.append(CstInputValue::String(entry.to_owned()));
         }
     }
@@ -80,7 +76,7 @@ fn update_settings() -> io::Result<bool> {
     Ok(new != old)
 }
 
-fn write(path: &str, text: &str) -> io::Result<()> {
+pub(super) fn write(path: &str, text: &str) -> io::Result<()> {
     fs::create_dir_all(Path::new(path).with_file_name(""))?;
     fs::write(path, text)
 }

@@ -9,32 +9,25 @@ pub(super) fn project(name: &str) -> Project {
     let postgres = Starter::find("postgres").expect("the file is shipped");
     let shop = include_str!("web/web.toml").replace("web/", &format!("{name}/"));
     let fixed = include_str!("web/web-fixed.toml").replace("web.toml", &format!("{name}.toml"));
-    let others = [
-        (format!("apps/{name}/shop.py"), include_str!("web/shop.py")),
-        (
-            format!("apps/{name}/database.py"),
-            include_str!("web/database.py"),
-        ),
-        (
-            format!("apps/{name}/schema.sql"),
-            include_str!("web/schema.sql"),
-        ),
-        (format!("apps/{name}/db.toml"), include_str!("web/db.toml")),
-        (format!("apps/{name}/postgres.toml"), postgres.file),
-        (
-            format!("features/{name}.feature"),
-            include_str!("web/web.feature"),
-        ),
-        (
-            format!("searches/{name}.feature"),
-            include_str!("web/search.feature"),
-        ),
+    let beside = [
+        ("shop.py", include_str!("web/shop.py")),
+        ("database.py", include_str!("web/database.py")),
+        ("schema.sql", include_str!("web/schema.sql")),
+        ("db.toml", include_str!("web/db.toml")),
+        ("postgres.toml", postgres.file),
+    ];
+    let features = [
+        ("features", include_str!("web/web.feature")),
+        ("searches", include_str!("web/search.feature")),
     ];
     let mut files = vec![
         application_file(name, &shop),
         application_file(&format!("{name}-fixed"), &fixed),
     ];
-    files.extend(others.map(|(path, text)| (path, text.to_owned())));
+    files.extend(beside.map(|(file, text)| (format!("apps/{name}/{file}"), text.to_owned())));
+    for (folder, text) in features {
+        files.push((format!("{folder}/{name}.feature"), text.to_owned()));
+    }
     Project {
         files,
         run_settings: format!("app = \"{name}\"\n"),

@@ -40,11 +40,8 @@ pub(super) async fn mismatch(
             return None;
         }
         for (option, sources) in &**others {
-            let needs = match sources[index]
-                .tip_position()
-                .await
-                .map_err(|error| error.kind)
-            {
+            let tip = sources[index].tip_position().await;
+            let needs = match tip.map_err(|error| error.kind) {
                 Ok(tip) if tip.id != NO_BLOCK => "",
                 // Bitcoin nodes ask for a password before they read a call.
                 Err(SourceErrorKind::Unauthorised { status: 401 })

@@ -18,11 +18,13 @@ use trellis_sessions::chain::ChainApp;
 use trellis_settings::{process_variable, resolve_address};
 use trellis_up::{ClusterClient, UpClusters};
 
-use super::super::{
-    StateArguments, Trellis, block_on,
-    exit::{FAILED, Failure},
+use super::{
+    super::{
+        StateArguments, Trellis, block_on,
+        exit::{FAILED, Failure},
+    },
+    wire::wire_of,
 };
-use super::wire::speaks_bitcoin;
 
 /// Sources of the local nodes, and of the public peers.
 type Sources = (Vec<Arc<dyn ChainSource>>, Vec<Arc<dyn ChainSource>>);
@@ -59,7 +61,7 @@ pub(super) struct NodeArguments {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum Wire {
+pub(super) enum Wire {
     /// HTTP interface of Logos nodes
     Logos,
     /// JSON-RPC of Bitcoin Core and its family
@@ -86,16 +88,9 @@ impl NodeArguments {
             let (local, public) = addresses.sources(&*self.chain_of(wire, trellis, state)?)?;
             Ok::<_, Failure>([local, public].concat())
         };
-        let (as_logos, as_bitcoin) = (
-            nodes(Wire::Logos)?,
-            nodes(Wire::Bitcoin).unwrap_or_default(),
-        );
-        let is_bitcoin = block_on(speaks_bitcoin(as_logos, as_bitcoin))?;
-        Ok(if is_bitcoin {
-            Wire::Bitcoin
-        } else {
-            Wire::Logos
-        })
+        let as_logos = nodes(Wire::Logos)?;
+        let as_bitcoin = nodes(Wire::Bitcoin).unwrap_or_default();
+        block_on(wire_of(as_logos, as_bitcoin))
     }
 
     fn chain_of(
@@ -121,16 +116,12 @@ impl NodeArguments {
     pub(super) fn addresses(&self, state: &StateArguments) -> Result<Addresses, Failure> {
         let mut local = listed(&self.local, state)?;
         let mut public = listed(&self.public, state)?;
-        if let Some(auth) = auth(
-            self.local_user_env.as_ref(),
-            self.local_password_env.as_ref(),
-        )? {
+        let (user, password) = (&self.local_user_env, &self.local_password_env);
+        if let Some(auth) = auth(user.as_ref(), password.as_ref())? {
             give(&auth, &mut local);
         }
-        if let Some(auth) = auth(
-            self.public_user_env.as_ref(),
-            self.public_password_env.as_ref(),
-        )? {
+        let (user, password) = (&self.public_user_env, &self.public_password_env);
+        if let Some(auth) = auth(user.as_ref(), password.as_ref())? {
             check_one_host(&public)?;
             give(&auth, &mut public);
         }
@@ -237,14 +228,8 @@ fn give(auth: &HttpAuth, nodes: &mut [Listed]) {
 /// Peers on different hosts may have different operators, who must not get each other's password.
 fn check_one_host(peers: &[Listed]) -> Result<(), Failure> {
     let takers = peers.iter().filter(|it| it.auth.is_none());
-    let hosts = takers.filter_map(|it| {
-        Some(
-            HostPort::new(it.url.expose().host_str()?, 0)
-                .host()
-                .to_owned(),
-        )
-    });
-    let hosts = Vec::from_iter(hosts.collect::<BTreeSet<_>>());
+    let places = takers.filter_map(|it| Some(HostPort::new(it.url.expose().host_str()?, 0)));
+    let hosts: BTreeSet<String> = places.map(|it| it.host().to_owned()).collect();
     match hosts.len() {
         0 => Err(Failure::usage(
             "no peer takes --public-password-env, since their file has credentials; remove the option",
@@ -252,7 +237,7 @@ fn check_one_host(peers: &[Listed]) -> Result<(), Failure> {
         1 => Ok(()),
         _ => Err(Failure::usage(format!(
             "--public-password-env would send one password to {}; list the peers in a file, with a `credential` for each that needs one, and pass --public static:FILE",
-            hosts.join(" and ")
+            readable::joined(hosts, " and ")
         ))),
     }
 }
@@ -330,12 +315,7 @@ fn add_stopped(
         let position = found.missing.iter().position(|it| it.name == node.name);
         if let Some(position) = position.filter(|_| !node.endpoints.is_empty()) {
             found.missing.remove(position);
-            found.nodes.push(DiscoveredNode {
-                name: node.name,
-                endpoints: node.endpoints.into_iter().collect(),
-                credential: None,
-                capabilities: node.capabilities,
-            });
+            found.nodes.push(node.into());
         }
     }
     Ok(())

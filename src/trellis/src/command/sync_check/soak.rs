@@ -136,10 +136,8 @@ impl Nodes {
         let names: BTreeSet<&str> = addresses.kept.iter().flatten().map(|it| &*it.0).collect();
         let mut clusters = Vec::new();
         for name in names {
-            clusters.push((
-                name,
-                ClusterClient::find(&state.folder()?, Some(&name.parse()?), "trellis")?,
-            ));
+            let client = ClusterClient::find(&state.folder()?, Some(&name.parse()?), "trellis")?;
+            clusters.push((name, client));
         }
         let mut known: BTreeMap<usize, NodeStatus> = BTreeMap::new();
         while !clusters.is_empty() {
@@ -155,10 +153,8 @@ impl Nodes {
                         let config = &addresses.configs[index];
                         self.note_fault(&config.name, &before, &node);
                         // A container has another port after each start.
-                        let http = node
-                            .endpoints
-                            .iter()
-                            .find(|it| it.name().as_str() == "http");
+                        let mut endpoints = node.endpoints.iter();
+                        let http = endpoints.find(|it| it.name().as_str() == "http");
                         if let Some(http) = http.filter(|_| node.endpoints != before.endpoints) {
                             let config = HttpConfig {
                                 url: http.url().clone(),
