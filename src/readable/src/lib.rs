@@ -27,6 +27,6 @@ pub use secrets::{
     },
     secret_part,
 };
-pub use text::{json, line, quoted, text};
+pub use text::{json, line, quoted, shortened, text};
 pub use time::rounded;
 pub use workflow::{is_github_actions, without_workflow_commands};

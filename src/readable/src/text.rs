@@ -25,6 +25,16 @@ pub fn line(untrusted: &str) -> String {
     text(untrusted).replace('\n', "\\n")
 }
 
+/// The first `chars_max` characters of `text`, with ` ..` if it has more.
+///
+/// Masking recognises the beginning of a secret by the mark after it.
+pub fn shortened(text: &str, chars_max: usize) -> String {
+    match text.char_indices().nth(chars_max) {
+        Some((end, _)) => format!("{} ..", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
 /// Escapes control characters in serialised `json`. Serialisers escape only those in ASCII.
 pub fn json(json: &str) -> Cow<'_, str> {
     if !json.chars().any(is_control) {

@@ -97,11 +97,8 @@ impl fmt::Display for FailureReport {
             section(f, "nodes", nodes.lines())?;
         }
         let journal = &self.journal[self.journal.len().saturating_sub(JOURNAL_LINES_MAX)..];
-        section(
-            f,
-            "last events",
-            journal.iter().map(|entry| first_line(entry)),
-        )?;
+        let first_lines = journal.iter().map(|it| it.lines().next().unwrap_or(""));
+        section(f, "last events", first_lines)?;
         let log_lines = self.log_lines.iter().take(LOG_LINES_MAX);
         section(f, "logs", log_lines.map(log_line))?;
         write!(f, "\n  bundle:    {}", self.bundle.display())?;
@@ -126,10 +123,6 @@ fn section(
 
 fn log_line(line: &LogLine) -> String {
     format!("{} ({}): {}", line.node, line.remark, line.text)
-}
-
-fn first_line(text: &str) -> &str {
-    text.lines().next().unwrap_or_default()
 }
 
 /// The lines of `text`. If there are more than `max`, lines in the middle are left out.

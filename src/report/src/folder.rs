@@ -143,11 +143,8 @@ impl RunFolder {
 fn create_new(root: &Path) -> io::Result<String> {
     // The id also names a ledger, so the runs of one process need different ones in any root.
     static COUNT: AtomicU64 = AtomicU64::new(0);
-    let first = format!(
-        "run-{}-{}",
-        timestamp(SystemTime::now()),
-        std::process::id()
-    );
+    let time = timestamp(SystemTime::now());
+    let first = format!("run-{time}-{}", std::process::id());
     loop {
         let id = match COUNT.fetch_add(1, Ordering::Relaxed) + 1 {
             1 => first.clone(),

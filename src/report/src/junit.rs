@@ -113,11 +113,7 @@ fn failure_of(attempt: &AttemptResult) -> [XmlString; 3] {
 /// The beginning of an error in one line, since some tools show nothing else.
 fn one_line(error: &str) -> String {
     let lines = error.lines().map(str::trim).filter(|it| !it.is_empty());
-    let line = lines.collect::<Vec<_>>().join(" | ");
-    match line.char_indices().nth(MESSAGE_CHARS_MAX) {
-        Some((end, _)) => format!("{} ..", &line[..end]),
-        None => line,
-    }
+    readable::shortened(&readable::joined(lines, " | "), MESSAGE_CHARS_MAX)
 }
 
 fn step_line(step: &FinishedStep) -> String {

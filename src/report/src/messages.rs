@@ -9,7 +9,7 @@ use std::{
     collections::HashMap,
     env::consts,
     path::{Path, PathBuf},
-    time::{Duration, SystemTime},
+    time::{Duration, UNIX_EPOCH},
 };
 
 use serde_json::{Value, json};
@@ -119,14 +119,12 @@ impl RecordedRun {
                     }),
                     Some(attempt),
                 ) => {
-                    run.evidence
-                        .entry(attempt.clone())
-                        .or_default()
-                        .push(Passed {
-                            assertion: assertion.clone(),
-                            evidence: evidence.to_string(),
-                            steps_before: run.results.steps_finished(attempt),
-                        });
+                    let of_attempt = run.evidence.entry(attempt.clone()).or_default();
+                    of_attempt.push(Passed {
+                        assertion: assertion.clone(),
+                        evidence: evidence.to_string(),
+                        steps_before: run.results.steps_finished(attempt),
+                    });
                 }
                 (Event::RunFinished { interrupted }, _) => run.is_complete = !interrupted,
                 _ => {
@@ -139,10 +137,7 @@ impl RecordedRun {
 
     fn timestamp(&self, at_us: u64) -> Value {
         let time = self.results.time(at_us);
-        duration(
-            time.duration_since(SystemTime::UNIX_EPOCH)
-                .unwrap_or_default(),
-        )
+        duration(time.duration_since(UNIX_EPOCH).unwrap_or_default())
     }
 
     fn finished(&self) -> Value {

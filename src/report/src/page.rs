@@ -203,7 +203,7 @@ impl PageScenario {
         result: &ScenarioResult,
         mut attempts: Vec<PageAttempt>,
     ) -> Self {
-        attempts.sort_by_key(PageAttempt::number);
+        attempts.sort_by_key(|attempt| attempt.number);
         let status = match result.deciding() {
             Some(attempt) if attempt.is_known_failure() => Verdict::Known,
             _ => Verdict::from(result.status()),

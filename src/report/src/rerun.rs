@@ -166,12 +166,8 @@ impl ReadRun {
 pub(crate) fn with_open_failures(out: &Path, old: &[PathBuf]) -> HashSet<PathBuf> {
     let read = |folder: PathBuf| ReadRun::of(folder).ok().flatten();
     // Most old runs are green, and then the others need not be read.
-    if old
-        .iter()
-        .cloned()
-        .filter_map(read)
-        .all(|it| it.results.totals().is_green())
-    {
+    let mut old = old.iter().cloned().filter_map(read);
+    if old.all(|it| it.results.totals().is_green()) {
         return HashSet::new();
     }
     let mut by_command = HashMap::<String, EarlierRuns>::new();

@@ -126,49 +126,41 @@ pub(crate) struct AttemptResult {
 impl RunResults {
     /// Applies the next event. Returns whether a result has changed.
     pub(crate) fn apply(&mut self, recorded: RecordedEvent) -> bool {
-        match (recorded.event, recorded.attempt) {
-            (
-                Event::RunStarted {
-                    run, started_at, ..
-                },
-                _,
-            ) => {
-                (self.run, self.started_at) = (run, started_at);
-            }
-            (Event::Repeated { times }, _) => self.repetitions = Some(times),
-            (Event::FeatureSelected(selected), _) => self.features.push(FeatureResult {
+        match recorded.event {
+            Event::RunStarted {
+                run, started_at, ..
+            } => (self.run, self.started_at) = (run, started_at),
+            Event::Repeated { times } => self.repetitions = Some(times),
+            Event::FeatureSelected(selected) => self.features.push(FeatureResult {
                 selected,
                 scenarios: Vec::new(),
             }),
-            (Event::ScenarioSelected(scenario), _) => return self.select(scenario),
-            (Event::StepDefined(definition), _) => {
+            Event::ScenarioSelected(scenario) => return self.select(scenario),
+            Event::StepDefined(definition) => {
                 self.definitions.insert(definition.id, definition);
             }
-            (Event::StepsMatched { file, line, steps }, _) => {
-                if let Some((feature, scenario)) = self.positions.get(&format!("{file}:{line}")) {
-                    self.features[*feature].scenarios[*scenario].matches = steps;
+            Event::StepsMatched { file, line, steps } => {
+                if let Some(scenario) = self.scenario(&format!("{file}:{line}")) {
+                    scenario.matches = steps;
                 }
             }
-            (Event::StepFinished(step), Some(attempt)) => {
+            Event::StepFinished(step) if let Some(attempt) = recorded.attempt => {
                 let running = self.running(attempt);
                 running.steps.push(step);
                 running.steps_ended_us.push(recorded.at_us);
             }
-            (Event::AttemptFailed { kind }, Some(attempt)) => {
+            Event::AttemptFailed { kind } if let Some(attempt) = recorded.attempt => {
                 self.running(attempt).kind = Some(kind);
             }
-            (Event::HookFailed { hook, error }, Some(attempt)) => {
+            Event::HookFailed { hook, error } if let Some(attempt) = recorded.attempt => {
                 self.running(attempt).hooks.push((hook, error));
             }
-            (
-                Event::AttemptFinished {
-                    status,
-                    duration_us,
-                    reason,
-                    ..
-                },
-                Some(attempt),
-            ) => {
+            Event::AttemptFinished {
+                status,
+                duration_us,
+                reason,
+                ..
+            } if let Some(attempt) = recorded.attempt => {
                 let mut result = AttemptResult {
                     status: Some(status),
                     number: attempt.attempt,
@@ -178,8 +170,7 @@ impl RunResults {
                     ..self.running.remove(&attempt).unwrap_or_default()
                 };
                 result.excuse_known_failure();
-                if let Some((feature, scenario)) = self.positions.get(&attempt.scenario) {
-                    let scenario = &mut self.features[*feature].scenarios[*scenario];
+                if let Some(scenario) = self.scenario(&attempt.scenario) {
                     scenario.attempts.push(result);
                     return true;
                 }
@@ -224,6 +215,11 @@ impl RunResults {
         true
     }
 
+    fn scenario(&mut self, id: &str) -> Option<&mut ScenarioResult> {
+        let (feature, scenario) = *self.positions.get(id)?;
+        Some(&mut self.features[feature].scenarios[scenario])
+    }
+
     fn running(&mut self, attempt: Attempt) -> &mut AttemptResult {
         self.running.entry(attempt).or_default()
     }
@@ -250,16 +246,11 @@ impl ScenarioResult {
     }
 
     fn deciding_index(&self) -> Option<usize> {
-        let failed = self.attempts.iter().rposition(AttemptResult::has_failed);
+        let last_with = |test: fn(&AttemptResult) -> bool| self.attempts.iter().rposition(test);
+        let failed = last_with(AttemptResult::has_failed);
+        let failed = failed.or(last_with(AttemptResult::is_known_failure));
         let last = self.attempts.len().checked_sub(1);
-        let known = self
-            .attempts
-            .iter()
-            .rposition(AttemptResult::is_known_failure);
-        failed
-            .or(known)
-            .filter(|_| self.repetitions.is_some())
-            .or(last)
+        failed.filter(|_| self.repetitions.is_some()).or(last)
     }
 
     /// The failed attempts before the deciding one, with their indexes.
@@ -317,12 +308,10 @@ impl AttemptResult {
     fn excuse_known_failure(&mut self) {
         if self.is_known_failure() {
             self.hooks.clear();
-            for step in self
-                .steps
-                .iter_mut()
-                .filter(|it| it.status == Status::Failed)
-            {
-                step.status = Status::Skipped;
+            for step in &mut self.steps {
+                if step.status == Status::Failed {
+                    step.status = Status::Skipped;
+                }
             }
         }
     }

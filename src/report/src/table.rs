@@ -2,6 +2,7 @@
 
 mod fit;
 
+use readable::joined;
 use trellis_domain::{NodeHandle, NodeInventory};
 
 pub use fit::fit_tables;
@@ -24,8 +25,7 @@ pub(crate) fn table(headings: &[&str], rows: &[Vec<String>]) -> String {
     let line = |row: &&Vec<String>| {
         let cells = row.iter().zip(&widths);
         let cells = cells.map(|(cell, width)| format!("{cell:<width$}"));
-        let line = cells.collect::<Vec<_>>().join("  ");
-        line.trim_end().to_owned()
+        joined(cells, "  ").trim_end().to_owned()
     };
     rows.iter().map(line).collect::<Vec<_>>().join("\n")
 }
@@ -65,12 +65,8 @@ pub fn nodes_table(nodes: &[NodeHandle]) -> String {
 }
 
 fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
-    let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
-    if items.is_empty() {
-        EMPTY.to_owned()
-    } else {
-        items.join(", ")
-    }
+    let list = Some(joined(items, ", ")).filter(|it| !it.is_empty());
+    list.unwrap_or_else(|| EMPTY.to_owned())
 }
 
 #[cfg(test)]

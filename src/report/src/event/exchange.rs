@@ -2,6 +2,7 @@
 
 use std::{fmt, ops::Not, time::Duration};
 
+use readable::shortened;
 use serde::{Deserialize, Serialize};
 use trellis_domain::NodeName;
 
@@ -63,10 +64,10 @@ impl Exchange {
         Self {
             step,
             node,
-            request: shortened(request),
+            request: shortened(request, CHARS_MAX),
             request_headers: Vec::new(),
             headers: Vec::new(),
-            body: body.map(shortened),
+            body: body.map(|it| shortened(it, CHARS_MAX)),
             duration_us: u64::try_from(duration.as_micros()).unwrap_or(u64::MAX),
             status: None,
             answer: None,
@@ -83,7 +84,7 @@ impl Exchange {
     pub fn answered(self, status: i32, answer: &str) -> Self {
         Self {
             status: Some(status),
-            answer: Some(shortened(answer)),
+            answer: Some(shortened(answer, CHARS_MAX)),
             is_answer_cut: is_long(answer),
             ..self
         }
@@ -102,12 +103,4 @@ impl fmt::Display for Exchange {
 
 fn is_long(text: &str) -> bool {
     text.chars().nth(CHARS_MAX).is_some()
-}
-
-/// Masking recognises the beginning of a secret by the mark after it.
-fn shortened(text: &str) -> String {
-    match text.char_indices().nth(CHARS_MAX) {
-        Some((end, _)) => format!("{} ..", &text[..end]),
-        None => text.to_owned(),
-    }
 }

@@ -51,7 +51,7 @@ pub(super) fn describe(
         write!(
             f,
             "\n  {from} -> {to}: {}",
-            counters.collect::<Vec<_>>().join(", ")
+            readable::joined(counters, ", ")
         )?;
     }
     Ok(())

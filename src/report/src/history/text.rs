@@ -208,11 +208,9 @@ impl History {
         let position = |(height, id): &(u64, String)| format!("{height} {}", block(id));
         let mut all = Vec::new();
         for (name, reorgs) in attempt.values::<ReorgFact>("reorg") {
-            all.extend(
-                reorgs
-                    .into_iter()
-                    .map(|reorg| (reorg.from_us, name, reorg.value)),
-            );
+            for reorg in reorgs {
+                all.push((reorg.from_us, name, reorg.value));
+            }
         }
         all.sort_by_key(|(at_us, ..)| *at_us);
         let rows = all.iter().map(|(at_us, name, reorg)| {

@@ -165,12 +165,8 @@ impl TestCase<'_> {
             return Vec::new();
         };
         let attempts = &self.scenario.attempts;
-        let count = |status| {
-            attempts
-                .iter()
-                .filter(|it| it.status == Some(status))
-                .count()
-        };
+        let statuses = || attempts.iter().filter_map(|it| it.status);
+        let count = |status| statuses().filter(|it| *it == status).count();
         let (passed, failed) = (count(Status::Passed), count(Status::Failed));
         let rate = format!("{passed} passed and {failed} failed of {times} repetitions");
         let others = self.scenario.earlier().take(REPETITION_REPORTS_MAX);

@@ -19,7 +19,7 @@ const EVENTS_MAX: usize = 5_000;
 
 #[derive(Default, Serialize)]
 pub(super) struct PageAttempt {
-    number: usize,
+    pub(super) number: usize,
     status: Option<Status>,
     from_us: u64,
     until_us: u64,
@@ -149,21 +149,17 @@ impl PageAttempt {
     fn first_failure(&self) -> Failure {
         let has_failed =
             |it: &PageStep| matches!(it.step.status, Status::Failed | Status::Interrupted);
+        let operation_us = self.observed.first_operation_us();
         let of_step = self.steps.iter().position(has_failed).map(|step| Failure {
-            at_us: self
-                .observed
-                .first_operation_us()
-                .unwrap_or(self.steps[step].to_us),
+            at_us: operation_us.unwrap_or(self.steps[step].to_us),
             step,
         });
         let mut suspicious = self.suspicious.iter();
         let incident = suspicious
             .clone()
             .find(|(_, it)| self.incidents.contains(it));
-        let known = incident
-            .map(|(failure, _)| *failure)
-            .into_iter()
-            .chain(of_step);
+        let of_incident = incident.map(|(failure, _)| *failure);
+        let known = of_incident.into_iter().chain(of_step);
         known
             .min_by_key(|it| it.at_us)
             .or(suspicious.next().map(|(failure, _)| *failure))
@@ -181,10 +177,6 @@ impl PageAttempt {
         let all = self.exchanges.len();
         self.exchanges.retain(|exchange| budget.admits(exchange));
         self.exchanges_left_out = all - self.exchanges.len();
-    }
-
-    pub(super) fn number(&self) -> usize {
-        self.number
     }
 
     pub(super) fn has_passed(&self) -> bool {

@@ -44,33 +44,26 @@ pub(super) fn periods(nodes: &BTreeMap<String, Vec<Span>>) -> Vec<Period> {
         }
     }
     let intervals = Vec::from_iter(intervals);
-    let chunks = intervals.chunks(intervals.len() / PERIODS_MAX + 1);
-    chunks
-        .map(|chunk| {
-            let mut period = Period {
-                begin_us: chunk[0].0,
-                ..Period::default()
-            };
-            for (node, interval) in chunk.iter().flat_map(|it| &it.1) {
-                period.end_us = interval.end_us;
-                for (sum, count) in
-                    period
-                        .rates
-                        .iter_mut()
-                        .zip([interval.ok, interval.failed, interval.unknown])
-                {
-                    *sum += count;
-                }
-                let highest = period.latencies.entry((*node).clone()).or_default();
-                *highest = [
-                    highest[0].max(interval.p50_us),
-                    highest[1].max(interval.p99_us),
-                ];
-            }
-            let length = Duration::from_micros(period.end_us.saturating_sub(period.begin_us))
-                .max(PERIOD_MIN);
-            period.rates = period.rates.map(|it| it / length.as_secs_f64());
-            period
-        })
-        .collect()
+    let mut periods = Vec::new();
+    for chunk in intervals.chunks(intervals.len() / PERIODS_MAX + 1) {
+        let mut period = Period {
+            begin_us: chunk[0].0,
+            ..Period::default()
+        };
+        for (node, interval) in chunk.iter().flat_map(|it| &it.1) {
+            period.end_us = interval.end_us;
+            period.rates[0] += interval.ok;
+            period.rates[1] += interval.failed;
+            period.rates[2] += interval.unknown;
+            let [p50_us, p99_us] = period.latencies.entry((*node).clone()).or_default();
+            *p50_us = interval.p50_us.max(*p50_us);
+            *p99_us = interval.p99_us.max(*p99_us);
+        }
+        let length = Duration::from_micros(period.end_us.saturating_sub(period.begin_us));
+        period.rates = period
+            .rates
+            .map(|it| it / length.max(PERIOD_MIN).as_secs_f64());
+        periods.push(period);
+    }
+    periods
 }

@@ -105,11 +105,8 @@ impl Observed {
         };
         if let Some((title, field)) = state {
             // A store without leaders has nothing to draw.
-            if kind != "leader"
-                || spans
-                    .iter()
-                    .any(|it| it.value.get(field) != Some(&Value::Null))
-            {
+            let is_known = |span: &Span| span.value.get(field) != Some(&Value::Null);
+            if kind != "leader" || spans.iter().any(is_known) {
                 let rows = self.states.entry(title).or_default();
                 rows.insert(node.to_owned(), texts(spans, field));
             }
