@@ -233,13 +233,8 @@ fn pickle_step_json(id: String, nodes: Vec<String>, pickled: &PickleStep<'_>) ->
         (Some(mut doc_string), Some(mut table)) => {
             let doc_string_line = step.doc_string.as_ref().map(|text| text.location.line);
             let table_first = Some(step.table[0].location.line) < doc_string_line;
-            let (first, second) = if table_first {
-                (&mut table, &mut doc_string)
-            } else {
-                (&mut doc_string, &mut table)
-            };
-            first["argumentIndex"] = json!(1);
-            second["argumentIndex"] = json!(2);
+            table["argumentIndex"] = json!(if table_first { 1 } else { 2 });
+            doc_string["argumentIndex"] = json!(if table_first { 2 } else { 1 });
             Some(json!({ "docString": doc_string, "dataTable": table }))
         }
     };

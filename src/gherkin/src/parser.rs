@@ -113,19 +113,12 @@ impl<'s> Parser<'s> {
                 text: self.lines[index].raw.to_owned(),
             }),
             Token::Language(language) => self.language = language,
-            Token::Tags(tags) => self.builder.tags(tags),
+            Token::Tags(tags) => self.builder.tags.extend(tags),
             Token::Title(title) => {
                 let block = next.block().expect("a title begins a block");
                 self.builder.title(block, title, self.language.name);
             }
-            Token::Step {
-                keyword,
-                step_type,
-                text,
-            } => {
-                let location = self.lines[index].location();
-                self.builder.step(location, keyword, step_type, text);
-            }
+            Token::Step(step) => self.builder.steps().push(step),
             Token::DocString { delimiter, rest } => {
                 self.builder.delimiter(&self.lines[index], delimiter, rest);
             }
@@ -174,7 +167,7 @@ impl<'s> Parser<'s> {
     fn finish(mut self) -> Result<Document, ParseErrors> {
         if self.errors.is_empty() {
             return Ok(Document {
-                feature: self.builder.finish(),
+                feature: self.builder.feature,
                 comments: self.comments,
             });
         }

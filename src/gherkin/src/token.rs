@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::{
-    Location, ParseError, ParseErrorKind, StepType, TableRow, Tag, language::Language, line::Line,
+    Location, ParseError, ParseErrorKind, Step, TableRow, Tag, language::Language, line::Line,
 };
 
 const DELIMITERS: [&str; 2] = ["\"\"\"", "```"];
@@ -71,11 +71,7 @@ pub(crate) enum Token<'s> {
     Language(&'static Language),
     Tags(Vec<Tag>),
     Title(Title<'s>),
-    Step {
-        keyword: &'static str,
-        step_type: Option<StepType>,
-        text: &'s str,
-    },
+    Step(Step),
     DocString {
         delimiter: &'static str,
         rest: &'s str,
@@ -121,18 +117,23 @@ impl<'s> Token<'s> {
             TokenKind::Examples => title(&titles.examples),
             TokenKind::Scenario => title(&titles.scenario)
                 .or_else(|| self::title(line, &titles.scenario_outline, true).map(Self::Title)),
-            TokenKind::Step => {
-                let found = language.step_keyword(line.text);
-                found.map(|(keyword, step_type)| Self::Step {
-                    keyword,
-                    step_type,
-                    text: line.text[keyword.len()..].trim(),
-                })
-            }
+            TokenKind::Step => step(line, language).map(Self::Step),
             TokenKind::DocString => delimiter(line, open),
             TokenKind::Text => Some(Self::Text),
         })
     }
+}
+
+fn step(line: &Line<'_>, language: &Language) -> Option<Step> {
+    let (keyword, step_type) = language.step_keyword(line.text)?;
+    Some(Step {
+        location: line.location(),
+        keyword,
+        step_type,
+        text: line.text[keyword.len()..].trim().to_owned(),
+        doc_string: None,
+        table: Vec::new(),
+    })
 }
 
 fn title<'s>(line: &Line<'s>, keywords: &[&'static str], is_outline: bool) -> Option<Title<'s>> {

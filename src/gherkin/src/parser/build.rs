@@ -2,7 +2,7 @@
 
 use crate::{
     Background, DocString, Examples, Feature, Location, ParseError, ParseErrorKind, Rule, Scenario,
-    Step, StepType, TableRow, Tag, line::Line, token::Title,
+    Step, TableRow, Tag, line::Line, token::Title,
 };
 
 use super::state::{Block, State};
@@ -10,9 +10,9 @@ use super::state::{Block, State};
 /// The incomplete document. A new part belongs to the last one above it.
 #[derive(Debug, Default)]
 pub(super) struct Builder<'s> {
-    feature: Option<Feature>,
+    pub(super) feature: Option<Feature>,
     /// The tags of the next title.
-    tags: Vec<Tag>,
+    pub(super) tags: Vec<Tag>,
     description: Vec<&'s str>,
     doc_string: Option<OpenDocString<'s>>,
     /// Whether the table that is read has an uneven row; the first of them is reported.
@@ -31,17 +31,9 @@ struct OpenDocString<'s> {
 const HAS_TITLE: &str = "the states allow this only below its title";
 
 impl<'s> Builder<'s> {
-    pub(super) fn finish(self) -> Option<Feature> {
-        self.feature
-    }
-
     /// The delimiter of the doc string that is read.
     pub(super) fn open_delimiter(&self) -> Option<&'static str> {
         self.doc_string.as_ref().map(|open| open.delimiter)
-    }
-
-    pub(super) fn tags(&mut self, tags: Vec<Tag>) {
-        self.tags.extend(tags);
     }
 
     pub(super) fn title(&mut self, block: Block, title: Title<'s>, language: &'static str) {
@@ -140,24 +132,6 @@ impl<'s> Builder<'s> {
         } = description;
     }
 
-    pub(super) fn step(
-        &mut self,
-        location: Location,
-        keyword: &'static str,
-        step_type: Option<StepType>,
-        text: &'s str,
-    ) {
-        let step = Step {
-            location,
-            keyword,
-            step_type,
-            text: text.to_owned(),
-            doc_string: None,
-            table: Vec::new(),
-        };
-        self.steps().push(step);
-    }
-
     /// Begins or ends a doc string; `rest` follows the delimiter.
     pub(super) fn delimiter(&mut self, line: &Line<'s>, delimiter: &'static str, rest: &'s str) {
         let Some(open) = self.doc_string.take() else {
@@ -234,7 +208,7 @@ impl<'s> Builder<'s> {
         self.scenario().examples.last_mut().expect(HAS_TITLE)
     }
 
-    fn steps(&mut self) -> &mut Vec<Step> {
+    pub(super) fn steps(&mut self) -> &mut Vec<Step> {
         let (background, scenarios) = self.scope();
         match scenarios.last_mut() {
             Some(scenario) => &mut scenario.steps,
