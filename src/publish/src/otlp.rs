@@ -139,20 +139,15 @@ fn follow(url: NodeUrl, only: Option<&str>, mut events: EventReader) -> Result<(
 }
 
 fn measure(meter: &Meter, event: &Event, mut attributes: Vec<KeyValue>) {
+    let counter = |name: &'static str| meter.u64_counter(name).build();
     match event {
         Event::AttemptFinished { status, .. } => {
             attributes.push(KeyValue::new("status", status.to_string()));
-            meter
-                .u64_counter("trellis.scenarios")
-                .build()
-                .add(1, &attributes);
+            counter("trellis.scenarios").add(1, &attributes);
         }
         Event::Cluster(ClusterEvent::Operation { operation, .. }) => {
             attributes.push(KeyValue::new("operation", operation.clone()));
-            meter
-                .u64_counter("trellis.operations")
-                .build()
-                .add(1, &attributes);
+            counter("trellis.operations").add(1, &attributes);
         }
         Event::Observed(fact) if fact.kind == "requests" => {
             let fields = fact.value.as_object().into_iter().flatten();
