@@ -73,7 +73,9 @@ impl StepError {
     }
 
     /// This error, but inconclusive in place of a violation.
-    pub(crate) fn without_blame(self) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_blame(self) -> Self {
         if self.is_violation() {
             self.with_kind(VerdictKind::Inconclusive)
         } else {

@@ -43,7 +43,7 @@ pub struct Declared {
 impl Extension for Declared {}
 
 impl Declared {
-    /// Likewise.
+    /// For the check, which needs only what changes the options.
     pub(crate) fn add_transfers(&mut self, users: Option<u64>) {
         self.users = users.or(self.users);
         self.per_block = 1;

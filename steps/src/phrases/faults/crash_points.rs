@@ -29,9 +29,7 @@ use super::{
     power::{Outcome, SYNC_FAULT, delay},
     victims::name_victims,
 };
-use crate::phrases::{
-    lifecycle::check_log_text, values::background::confirm_commands_to, without_blame,
-};
+use crate::phrases::{lifecycle::check_log_text, values::background::confirm_commands_to};
 
 const ARMING: Companion = Companion(&[".. will be killed before ..", ".. will lose power .."]);
 
@@ -276,7 +274,7 @@ async fn crash_leader_within(
     let is_new = |view: &ReplicaView| view.leader.is_some() && view.leader != last;
     let view = kv.wait_for(Needs::AnyNode, "a new leader", *within, is_new);
     // This step claims nothing.
-    let view = view.await.map_err(without_blame)?;
+    let view = view.await.map_err(StepError::without_blame)?;
     let leader = view.leader.expect("the wait was for a leader");
     crash_now(world, &leader, ending).await
 }

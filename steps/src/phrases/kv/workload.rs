@@ -10,7 +10,7 @@ use trellis_harness::{
 use trellis_macros::phrase;
 use trellis_sessions::{Overwrites, Reach, StepError, StepResult, Trial, kv::KvFeature};
 
-use crate::phrases::{values::load::LOAD, without_blame};
+use crate::phrases::values::load::LOAD;
 
 const KIB: usize = 1024;
 const KIB_MAX: usize = 1024;
@@ -64,7 +64,7 @@ async fn pad(world: &TrellisWorld, sizes: RangeInclusive<usize>) -> StepResult {
     // Otherwise a store that refuses all large values would pass with the small ones.
     let write = kv.put_until_acknowledged(LARGEST_KEY, LARGEST_VALUE);
     let written = kv.complete_within(&goal, LARGEST_WITHIN, write).await;
-    written.map_err(without_blame)
+    written.map_err(StepError::without_blame)
 }
 
 /// Like `I keep writing`, but about two in five operations change a key that the writer has written before, however old it is.
