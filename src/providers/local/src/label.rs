@@ -78,11 +78,13 @@ impl Label {
     }
 
     /// Whether it is the label of a whole run, whose harness may be gone.
+    #[cfg(target_os = "linux")]
     pub(crate) fn is_of_run(&self) -> bool {
         self.cluster.is_none()
     }
 
     /// Whether `limit` is the mark of any node.
+    #[cfg(target_os = "linux")]
     pub(crate) fn is_mark(limit: u64) -> bool {
         limit & MARK_FLAG != 0
     }
