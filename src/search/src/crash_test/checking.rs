@@ -12,7 +12,7 @@ use std::{
 use futures::future::try_join_all;
 use readable::{counted, joined};
 use tokio::{process::Command, sync::RwLock, task::spawn_blocking};
-use trellis_bootstrap::{FileCall, SUCCEEDED};
+use trellis_bootstrap::SUCCEEDED;
 
 use super::{
     CrashTest, Fault,
@@ -36,7 +36,7 @@ pub(super) struct Checking<'a> {
     judge: Judge<'a>,
     /// Held by each check, and exclusively by one that confirms a failure.
     turn: RwLock<()>,
-    progress: RefCell<Progress<'a>>,
+    progress: RefCell<Progress>,
 }
 
 enum Judge<'a> {
@@ -54,7 +54,7 @@ enum Outcome {
 }
 
 #[derive(Default)]
-struct Progress<'a> {
+struct Progress {
     begun: usize,
     /// The cases that have passed or failed.
     judged: usize,
@@ -63,7 +63,7 @@ struct Progress<'a> {
     /// Why each of the others has no result.
     unknown: Vec<String>,
     /// The first failure of each fault, with the index of its case.
-    findings: BTreeMap<Fault, (usize, Finding<'a>)>,
+    findings: BTreeMap<Fault, (usize, Finding)>,
     /// Without a check, the files that each fault has damaged.
     damaged: BTreeMap<Fault, BTreeSet<PathBuf>>,
     /// The time of the last line of progress.
@@ -129,7 +129,7 @@ impl<'a> Checking<'a> {
             }
             let mut texts = Vec::new();
             for (_, finding) in findings {
-                let text = finding.write(&self.program, self.sandbox, &self.surroundings.out);
+                let text = finding.write(&self.program, &self.surroundings.out);
                 texts.push(text.await?);
             }
             let texts = texts.join("\n\n");
@@ -166,7 +166,7 @@ impl<'a> Checking<'a> {
     }
 
     /// Such as `12 of 12 states (100 %)`.
-    fn covered(&self, progress: &Progress<'_>) -> String {
+    fn covered(&self, progress: &Progress) -> String {
         let all = self.cases.len();
         let percent = progress.judged * 100 / all.max(1);
         let mut text = format!(
@@ -267,18 +267,13 @@ impl<'a> Checking<'a> {
         let mut progress = self.progress.borrow_mut();
         match problem {
             Err(reason) => {
-                progress
-                    .unknown
-                    .push(format!("{}, {reason}", subject.cause));
+                let reason = format!("{}, {reason}", subject.cause);
+                progress.unknown.push(reason);
                 return Ok(());
             }
             Ok(Some(problem)) => {
-                let finding = Finding {
-                    test: self.test,
-                    subject,
-                    problem,
-                };
                 if is_first {
+                    let finding = Finding { subject, problem };
                     progress.findings.insert(case.fault(), (index, finding));
                 }
                 progress.failed += 1;
@@ -328,27 +323,7 @@ impl<'a> Checking<'a> {
                 has_succeeded: *has_succeeded,
                 aftermath: None,
             }),
-            Origin::FailedCall(call, nth) => {
-                let disturbed = self.program.disturb(*call, *nth, copy).await?;
-                disturbed.map(|run| {
-                    let path = run.path.display();
-                    let fault = match call {
-                        FileCall::Syncs => format!("a failed sync of {path}, and a power loss"),
-                        _ => format!("a write to {path} that finds the disk full"),
-                    };
-                    let end = if run.has_succeeded {
-                        ", although it has reported success"
-                    } else {
-                        ""
-                    };
-                    Subject {
-                        state: run.state,
-                        cause: fault + end,
-                        has_succeeded: run.has_succeeded,
-                        aftermath: Some(run.aftermath),
-                    }
-                })
-            }
+            Origin::FailedCall(call, nth) => self.program.disturb(*call, *nth, copy).await?,
         })
     }
 

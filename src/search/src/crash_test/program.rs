@@ -18,14 +18,15 @@ use trellis_bootstrap::{
 
 use super::{
     CrashTest, Fault,
+    report::Subject,
     sandbox::{Ended, Sandbox, Setting},
 };
 use crate::SearchError;
 
 /// The program after its first run.
 pub(super) struct Program<'a> {
-    test: &'a CrashTest,
-    sandbox: &'a Sandbox,
+    pub(super) test: &'a CrashTest,
+    pub(super) sandbox: &'a Sandbox,
     /// The name of its file.
     pub(super) name: String,
     /// It has all states.
@@ -40,16 +41,6 @@ pub(super) struct Program<'a> {
     /// The files that it has written outside the copy, and left there.
     pub(super) outside: Vec<PathBuf>,
     took: Duration,
-}
-
-/// A run in which one call has failed.
-pub(super) struct Disturbed {
-    /// The path of that call.
-    pub(super) path: PathBuf,
-    pub(super) has_succeeded: bool,
-    /// The state that the run has left.
-    pub(super) state: usize,
-    pub(super) aftermath: Aftermath,
 }
 
 impl<'a> Program<'a> {
@@ -130,7 +121,7 @@ impl<'a> Program<'a> {
         call: FileCall,
         nth: u32,
         copy: &Path,
-    ) -> Result<Option<Disturbed>, SearchError> {
+    ) -> Result<Option<Subject>, SearchError> {
         self.place(self.original, copy).await?;
         let supervisor = supervisor_of(self.sandbox, copy)?;
         let is_sync = call == FileCall::Syncs;
@@ -160,11 +151,19 @@ impl<'a> Program<'a> {
         });
         let aftermath = aftermath.await?;
         drop(supervisor);
-        Ok(Some(Disturbed {
-            path,
-            has_succeeded: ended.is_success(),
+        let path = path.display();
+        let mut cause = match call {
+            FileCall::Syncs => format!("a failed sync of {path}, and a power loss"),
+            _ => format!("a write to {path} that finds the disk full"),
+        };
+        if ended.is_success() {
+            cause += ", although it has reported success";
+        }
+        Ok(Some(Subject {
             state: self.save(copy).await?,
-            aftermath,
+            cause,
+            has_succeeded: ended.is_success(),
+            aftermath: Some(aftermath),
         }))
     }
 

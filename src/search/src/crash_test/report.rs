@@ -18,7 +18,7 @@ use super::{
     CrashTest,
     contents::{self, Damage},
     program::Program,
-    sandbox::{Ended, Sandbox},
+    sandbox::Ended,
 };
 use crate::{SearchError, error::cannot_write, trial::unique_name};
 
@@ -39,34 +39,32 @@ pub(super) enum Problem {
     File(Damage),
 }
 
-pub(super) struct Finding<'a> {
-    pub(super) test: &'a CrashTest,
+pub(super) struct Finding {
     pub(super) subject: Subject,
     pub(super) problem: Problem,
 }
 
-impl Finding<'_> {
+impl Finding {
     /// Writes its folder, and returns its text for the screen.
     pub(super) async fn write(
         &self,
         program: &Program<'_>,
-        sandbox: &Sandbox,
         out: &Path,
     ) -> Result<String, SearchError> {
-        let folder = new_folder(out, &sandbox.folder)?;
-        program
-            .place(self.subject.state, &folder.join("crashed"))
-            .await?;
+        let original = &program.sandbox.folder;
+        let folder = new_folder(out, original)?;
+        let crashed = folder.join("crashed");
+        program.place(self.subject.state, &crashed).await?;
         let script = match &self.problem {
-            Problem::Check(_) => self.check_script(&sandbox.folder),
+            Problem::Check(_) => self.check_script(program.test, original),
             Problem::File(damage) => {
-                comparison(&damage.file, [&sandbox.folder, &program.result], &folder)?
+                comparison(&damage.file, [original, &program.result], &folder)?
             }
         };
         let report = folder.join("report.md");
-        fs::write(&report, self.markdown(&script)).map_err(cannot_write(&report))?;
+        fs::write(&report, self.markdown(program.test, &script)).map_err(cannot_write(&report))?;
 
-        let mut text = self.title();
+        let mut text = self.title(program.test);
         if let Problem::Check(ended) = &self.problem {
             text += &ended.quoted();
         }
@@ -75,25 +73,13 @@ impl Finding<'_> {
         Ok(format!("{text}\n\nits report: {}", report.display()))
     }
 
-    fn title(&self) -> String {
+    fn title(&self, test: &CrashTest) -> String {
         let failure = match &self.problem {
             Problem::Check(ended) => format!("the check {}", ended.describe()),
             Problem::File(damage) => damage.to_string(),
         };
-        format!(
-            "{}: {failure}, following {}",
-            self.command(),
-            self.subject.cause
-        )
-    }
-
-    fn command(&self) -> String {
-        let words = self
-            .test
-            .command
-            .iter()
-            .map(|it| quoted(&it.to_string_lossy()));
-        readable::joined(words, " ")
+        let cause = &self.subject.cause;
+        format!("{}: {failure}, following {cause}", command_of(test))
     }
 
     fn calls(&self) -> String {
@@ -101,8 +87,8 @@ impl Finding<'_> {
         aftermath.map_or_default(|it| it.calls.to_string())
     }
 
-    fn markdown(&self, script: &str) -> String {
-        let mut text = format!("# {}\n", code(&self.title()));
+    fn markdown(&self, test: &CrashTest, script: &str) -> String {
+        let mut text = format!("# {}\n", code(&self.title(test)));
         let mut section = |title: &str, language: &str, content: &str| {
             if !content.is_empty() {
                 // Writing to a string cannot fail.
@@ -113,35 +99,22 @@ impl Finding<'_> {
             section("The check has printed:", "text", &ended.output);
         }
         section("## File calls up to the crash", "text", &self.calls());
-        let undone = self
-            .subject
-            .aftermath
-            .as_ref()
-            .and_then(|it| it.undone.as_ref());
-        section(
-            SIMULATED,
-            "text",
-            &undone.map_or_default(supervision::describe),
-        );
+        let aftermath = self.subject.aftermath.as_ref();
+        let undone = aftermath.and_then(|it| it.undone.as_ref());
+        let undone = undone.map_or_default(supervision::describe);
+        section(SIMULATED, "text", &undone);
         let title = "## To reproduce without Trellis\n\nRun this in the attached folder. `crashed` has the files that the crash has left. If the check names a file outside of those, add that file and correct its path.";
         section(title, "sh", script);
-        let check = self
-            .test
-            .check
-            .iter()
-            .map(|it| format!(" --check {}", quoted(it)));
-        let again = format!(
-            "trellis crash-test{} -- {}",
-            check.collect::<String>(),
-            self.command()
-        );
+        let check = test.check.as_ref();
+        let check = check.map_or_default(|it| format!(" --check {}", quoted(it)));
+        let again = format!("trellis crash-test{check} -- {}", command_of(test));
         section("## Found by", "text", &again);
         text
     }
 
     /// Runs the check on a copy of the state, since it may repair the files.
-    fn check_script(&self, original: &Path) -> String {
-        let check = self.test.check.as_deref().unwrap_or_default();
+    fn check_script(&self, test: &CrashTest, original: &Path) -> String {
+        let check = test.check.as_deref().unwrap_or_default();
         let check = check.replace(&*original.to_string_lossy(), ".");
         let has_succeeded = u8::from(self.subject.has_succeeded);
         format!(
@@ -149,6 +122,11 @@ impl Finding<'_> {
             quoted(&check)
         )
     }
+}
+
+fn command_of(test: &CrashTest) -> String {
+    let words = test.command.iter().map(|it| quoted(&it.to_string_lossy()));
+    readable::joined(words, " ")
 }
 
 /// Saves `file` as the `sources` have it before and after the program, and returns the script that compares those with the state.
