@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use readable::{abridged, counted};
 
 use crate::{
-    Arguments, SearchError, points,
+    SearchError, points,
     search::Found,
     seeds,
     table::{Entry, Row, Table, Trial},
@@ -18,35 +18,16 @@ const NAMED_MAX: usize = 10;
 /// Enters a finding for `found`, or withdraws it if it came only from a shortened wait. Returns whether it stands.
 pub(crate) async fn shrink(
     trials: &Trials,
-    arguments: &Arguments,
     table: &mut Table,
     found: Found,
 ) -> Result<bool, SearchError> {
-    let Found {
-        trial,
-        peers,
-        symptom,
-        failure,
-    } = found;
-    let rows = table.rows();
-    let at_points = |crashes, failure| {
-        Box::pin(points::shrink(
-            trials, arguments, rows, crashes, peers, failure,
-        ))
-    };
-    let text = match trial {
-        Trial::Crashes(crashes) => at_points(Some(crashes), failure).await?,
-        Trial::Profile(_) => at_points(None, failure).await?,
-        Trial::Outage(outage) => {
-            Box::pin(seeds::shrink_outage(
-                trials,
-                arguments,
-                outage,
-                failure.into_run(),
-            ))
-            .await?
+    let symptom = found.symptom.clone();
+    let text = match found.trial {
+        Trial::Crashes(_) | Trial::Profile(_) => {
+            Box::pin(points::shrink(trials, table.rows(), found)).await?
         }
-        Trial::Seed(_) => Box::pin(seeds::shrink(trials, arguments, failure.into_run())).await?,
+        Trial::Outage(outage) => Box::pin(seeds::shrink_outage(trials, outage, found.run)).await?,
+        Trial::Seed(_) => Box::pin(seeds::shrink(trials, found.run)).await?,
     };
     let stands = text.is_some();
     match text {

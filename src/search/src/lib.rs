@@ -104,42 +104,38 @@ pub async fn explore(
                 return Err(SearchError::new("--only and --skip need --crash-points"));
             }
             let template = Template::load(selected, arguments, &surroundings).await?;
-            let trials = Trials::new(template, folder, arguments, &surroundings).await?;
-            explore_scenario(&trials, arguments, &mut Totals::default()).await
+            let mut trials = Trials::new(template, folder, arguments, &surroundings).await?;
+            explore_scenario(&mut trials, &mut Totals::default()).await
         }
         None => Box::pin(standard::explore(&folder, arguments, &surroundings)).await,
     }
 }
 
 /// Adds its work to the `totals`.
-async fn explore_scenario(
-    trials: &Trials,
-    arguments: &Arguments,
-    totals: &mut Totals,
-) -> Result<Ending, SearchError> {
-    let arguments = &arguments.completed_for(&trials.template, &trials.system)?;
-    let actions = arguments
-        .crash_points
-        .then(|| Actions::of(&trials.template, arguments));
-    let actions = actions.transpose()?;
+async fn explore_scenario(trials: &mut Trials, totals: &mut Totals) -> Result<Ending, SearchError> {
     let template = &trials.template;
+    trials.arguments = trials.arguments.completed_for(template, &trials.system)?;
+    let trials = &*trials;
+    let arguments = &trials.arguments;
+    let actions = arguments.crash_points.then(|| Actions::of(trials));
+    let actions = actions.transpose()?;
     let has_claims = !template.repeated_claims().is_empty() || trials.system.has_only_checks();
     if actions.is_some() && template.allows_restart() && !has_claims {
         trials.say("note: no claim about all data follows the random step, so a second start shows only that the node starts; add one such as `no acknowledged write is lost`");
     }
-    let mut table = open_table(trials, arguments)?;
+    let mut table = open_table(trials)?;
     let seed = arguments.seed.unwrap_or(table.first_seed);
     let only_merges = arguments.search_for.is_zero() && !table.rows().is_empty();
     if actions.is_some() && !only_merges {
-        points::try_request(trials, arguments, seed).await?;
+        points::try_request(trials, seed).await?;
     }
     loop {
         let rows = table.rows();
         let mut strategy: Box<dyn Strategy> = match actions {
-            Some(actions) => Box::new(Points::new(trials, arguments, actions, seed, rows)?),
-            None => Box::new(Seeds::new(trials, arguments, seed, rows)),
+            Some(actions) => Box::new(Points::new(trials, actions, seed, rows)?),
+            None => Box::new(Seeds::new(trials, seed, rows)),
         };
-        let mut search = Search::new(trials, arguments, &mut table, &mut *strategy);
+        let mut search = Search::new(trials, &mut table, &mut *strategy);
         let began = Instant::now();
         let mut searched = search.run().await;
         totals.spent += began.elapsed();
@@ -148,7 +144,7 @@ async fn explore_scenario(
         }
         let mut has_withdrawn = false;
         for found in search.found {
-            match findings::shrink(trials, arguments, &mut table, found).await {
+            match findings::shrink(trials, &mut table, found).await {
                 Ok(stands) => has_withdrawn |= !stands,
                 Err(error) => searched = searched.and(Err(error)),
             }
@@ -160,7 +156,8 @@ async fn explore_scenario(
     }
 }
 
-fn open_table(trials: &Trials, arguments: &Arguments) -> Result<Table, SearchError> {
+fn open_table(trials: &Trials) -> Result<Table, SearchError> {
+    let arguments = &trials.arguments;
     let subject = Subject::of(&trials.template, &trials.system, arguments)?;
     let seed = first_seed(arguments.seed, arguments.resume.iter().cloned());
     let others = arguments.resume.get(1..).unwrap_or_default();

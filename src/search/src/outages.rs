@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use trellis_scenario::FaultKind;
 
 use crate::{
-    scenario::{Faults, RandomStep},
+    scenario::{Faults, cuts_power},
     subject::System,
 };
 
@@ -29,7 +29,7 @@ impl Outage {
     /// Those that these `kinds` of faults cover, the harshest first.
     pub(crate) fn all(kinds: &[FaultKind], system: &System) -> Vec<Self> {
         let mut endings = Vec::new();
-        endings.extend(RandomStep::cuts_power(kinds).then_some(true));
+        endings.extend(cuts_power(kinds).then_some(true));
         endings.extend(kinds.contains(&FaultKind::Kills).then_some(false));
         let mut victims = vec![None];
         if system.can_lag() {

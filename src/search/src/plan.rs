@@ -1,6 +1,6 @@
 //! What the steps of a feature do, as the check of `trellis test` has planned them.
 
-use std::{collections::HashMap, path::Path};
+use std::path::Path;
 
 use trellis_harness::phrase::{PlannedScenario, PlannedStep};
 use trellis_sessions::Trial;
@@ -13,7 +13,7 @@ use crate::{
 /// The plans of the scenarios of one file.
 #[derive(Default)]
 pub(crate) struct Plans {
-    by_line: HashMap<usize, Vec<Vec<PlannedStep>>>,
+    pub(crate) scenarios: Vec<PlannedScenario>,
     /// The output of the check, if it has refused the file. That may be for a scenario that nobody asks for.
     pub(crate) problems: Option<String>,
 }
@@ -32,28 +32,16 @@ impl Plans {
         let mut command = call.command(surroundings.state.as_deref(), Trial::Planning)?;
         let output = command.arg("--dry-run").output().await?;
         let printed = String::from_utf8_lossy(&output.stdout);
-        let scenarios = printed.lines().flat_map(serde_json::from_str);
         let problems = String::from_utf8_lossy(&output.stderr).into_owned();
         Ok(Self {
+            scenarios: printed.lines().flat_map(serde_json::from_str).collect(),
             problems: (!output.status.success()).then_some(problems),
-            ..scenarios.collect()
         })
     }
 
     /// For each step of the scenario at `line`, the steps that it stands for.
     pub(crate) fn steps_at(&self, line: usize) -> &[Vec<PlannedStep>] {
-        self.by_line.get(&line).map_or(&[], Vec::as_slice)
-    }
-}
-
-impl FromIterator<PlannedScenario> for Plans {
-    fn from_iter<T: IntoIterator<Item = PlannedScenario>>(scenarios: T) -> Self {
-        Self {
-            by_line: scenarios
-                .into_iter()
-                .map(|it| (it.line, it.steps))
-                .collect(),
-            problems: None,
-        }
+        let scenario = self.scenarios.iter().rfind(|it| it.line == line);
+        scenario.map_or_default(|it| it.steps.as_slice())
     }
 }

@@ -37,9 +37,9 @@ use self::{
     rank::Precedence,
 };
 use crate::{
-    Arguments, SearchError,
+    SearchError,
     scenario::Faults as _,
-    search::{Conclusion, Failure, JobEnd, Planned, Strategy, Time},
+    search::{Conclusion, Found, JobEnd, Planned, Strategy, Time},
     shrink::Shrinker,
     subject::stable_hash,
     table::{Outcome, Peers, Row, Runs, Trial},
@@ -61,7 +61,6 @@ const SHOWN_EVERY: Duration = Duration::from_secs(1);
 
 pub(crate) struct Points<'a> {
     trials: &'a Trials,
-    arguments: &'a Arguments,
     actions: Actions,
     seed: u64,
     /// The numbers of the profiles that have not begun.
@@ -95,7 +94,6 @@ struct Effort {
 impl<'a> Points<'a> {
     pub(crate) fn new(
         trials: &'a Trials,
-        arguments: &'a Arguments,
         actions: Actions,
         seed: u64,
         rows: &[Row],
@@ -103,9 +101,9 @@ impl<'a> Points<'a> {
         let mut profiles: Vec<usize> = (1..=PROFILES).rev().collect();
         profiles.retain(|number| rows.iter().all(|row| row.trial != Trial::Profile(*number)));
         if !profiles.is_empty() {
-            let work = match &arguments.during {
+            let work = match &trials.arguments.during {
                 Some(request) => readable::line(request),
-                None if arguments.catches_up => "a node that catches up".to_owned(),
+                None if trials.arguments.catches_up => "a node that catches up".to_owned(),
                 None => humantime::format_duration(actions.window).to_string(),
             };
             trials.say(format_args!(
@@ -123,7 +121,6 @@ impl<'a> Points<'a> {
             runs: Runs::of(rows),
             effort: Effort::default(),
             trials,
-            arguments,
             actions,
             seed,
             profiles,
@@ -142,11 +139,10 @@ impl<'a> Points<'a> {
         if profiles.len() < PROFILES || !self.profiles.is_empty() {
             return Ok(());
         }
-        let queue = self
-            .queue
-            .insert(Queue::of(rows, self.actions, self.arguments));
+        let arguments = &self.trials.arguments;
+        let queue = self.queue.insert(Queue::of(rows, self.actions, arguments));
         if !queue.names.has_data() {
-            return Err(match &self.arguments.during {
+            return Err(match &arguments.during {
                 Some(request) => request::without_calls(request),
                 None => SearchError::new(
                     "there is no crash point: no node made a call in its data folder during the random step; keep the data in {{ node.data }}, and start background writes before that step",
@@ -160,7 +156,7 @@ impl<'a> Points<'a> {
                 queue.names
             )));
         }
-        for choice in self.arguments.only.iter().chain(&self.arguments.skip) {
+        for choice in arguments.only.iter().chain(&arguments.skip) {
             if !queue
                 .names
                 .iter()
@@ -172,7 +168,7 @@ impl<'a> Points<'a> {
                 ));
             }
         }
-        for choice in &self.arguments.known_failures {
+        for choice in &arguments.known_failures {
             self.trials.say(format_args!(
                 "leaving out {:?}, as `promises.skip` says",
                 choice.text
@@ -216,7 +212,7 @@ impl<'a> Points<'a> {
         };
         let stops = pool.add(number);
         let seed = self.seed.wrapping_add(number as u64 - 1);
-        let plan = Plan::new(self.trials, self.arguments, self.actions.window, None, None);
+        let plan = Plan::new(self.trials, self.actions.window, None, None);
         let recording = Recording {
             seed,
             has_losses: self.actions.power_losses,
@@ -378,20 +374,20 @@ impl Strategy for Points<'_> {
     }
 
     fn plan(&self, trial: Trial, seed: u64) -> Planned {
-        let crashes = crashes_of(&trial);
+        let crashes = trial.crashes();
         let system = &self.trials.system;
         // A node that catches up needs its peers.
-        let has_peers = system.nodes.len() > 1 && !self.arguments.catches_up;
+        let has_peers = system.nodes.len() > 1 && !self.trials.arguments.catches_up;
         let peers = crashes.filter(|_| has_peers).map(|crashes| {
             let can_lag = system.can_lag() && !self.helped.contains(&crashes.node);
-            if can_lag && !self.arguments.spare_majority {
+            if can_lag && !self.trials.arguments.spare_majority {
                 Peers::Lagging
             } else {
                 Peers::Healthy
             }
         });
         let window = self.actions.window;
-        let plan = Plan::new(self.trials, self.arguments, window, crashes.cloned(), peers);
+        let plan = Plan::new(self.trials, window, crashes.cloned(), peers);
         Planned {
             feature: Some(self.trials.template.with(&plan, "")),
             trial,
@@ -499,17 +495,10 @@ impl Strategy for Points<'_> {
     }
 }
 
-fn crashes_of(trial: &Trial) -> Option<&Crashes> {
-    match trial {
-        Trial::Crashes(crashes) => Some(crashes),
-        _ => None,
-    }
-}
-
 fn helped_victims(rows: &[Row]) -> HashSet<String> {
     let mut peers = HashMap::<&String, Vec<Peers>>::new();
     for row in rows.iter().filter(|row| row.outcome == Outcome::Passed) {
-        if let Some(crashes) = crashes_of(&row.trial) {
+        if let Some(crashes) = row.trial.crashes() {
             peers.entry(&crashes.node).or_default().extend(row.peers);
         }
     }
@@ -520,38 +509,36 @@ fn helped_victims(rows: &[Row]) -> HashSet<String> {
 /// Returns the text of the finding, or `None` if it came only from a shortened wait.
 pub(crate) async fn shrink(
     trials: &Trials,
-    arguments: &Arguments,
     rows: &[Row],
-    mut crashes: Option<Crashes>,
-    peers: Option<Peers>,
-    failure: Failure,
+    found: Found,
 ) -> Result<Option<String>, SearchError> {
+    let mut crashes = found.trial.crashes().cloned();
+    let run = found.run;
     let mut needs_seed = false;
     let mut note = String::new();
-    match (&failure, &mut crashes) {
-        // Only a crash that has happened is blamed.
-        (Failure::Trial(run), Some(crashes)) if run.record.injected < 2 => crashes.second = None,
-        (Failure::State(run), Some(Crashes { first, second, .. })) => {
+    match &mut crashes {
+        Some(Crashes { first, second, .. }) if found.is_state => {
             // The node may have answered while its state was saved. A real crash comes too soon for that, unless it stalls.
             first.stalls |= first.is_plain()
                 && !first.is_after
                 && second.is_none()
-                && arguments.during.is_none();
+                && trials.arguments.during.is_none();
             needs_seed = !first.is_plain();
             note += "\nno real crash has failed in this way, so the saved folder that the report names is the reproduction";
             if run.record.has_restart {
                 note += "; the failure came only after the node was killed and started once more";
             }
         }
+        // Only a crash that has happened is blamed.
+        Some(crashes) if run.record.injected < 2 => crashes.second = None,
         _ => {}
     }
-    let found = failure.into_run();
-    let actions = Actions::of(&trials.template, arguments)?;
-    let names = Queue::of(rows, actions, arguments).names;
+    let actions = Actions::of(trials)?;
+    let names = Queue::of(rows, actions, &trials.arguments).names;
     let progress = |it: &Shrinker<'_, Plan>| format!("Its crash point: {}", it.best.summary());
-    let plan = Plan::new(trials, arguments, actions.window, crashes, peers);
-    let plan = plan.for_finding(found.record.has_restart);
-    let mut shrinker = Shrinker::new(trials, found, plan, progress)?;
+    let plan = Plan::new(trials, actions.window, crashes, found.peers);
+    let plan = plan.for_finding(run.record.has_restart);
+    let mut shrinker = Shrinker::new(trials, run, plan, progress)?;
     shrinker.note_without_hit = note;
     let reduce = async |it: &mut Shrinker<'_, Plan>, stop: &CancellationToken| {
         if needs_seed {
@@ -560,5 +547,5 @@ pub(crate) async fn shrink(
         while it.take_reliable(it.best.simpler(&names), stop).await? {}
         Ok(())
     };
-    shrinker.run(arguments, reduce).await
+    shrinker.run(reduce).await
 }

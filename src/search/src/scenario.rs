@@ -6,7 +6,6 @@ use std::{
     fs,
     hash::Hash,
     path::{Path, PathBuf},
-    time::Duration,
 };
 
 use readable::joined;
@@ -36,13 +35,6 @@ pub(crate) trait Faults: Clone + Eq + Hash {
     }
 }
 
-/// The only random step of a scenario, if that hits all members of the cluster.
-pub(crate) struct RandomStep {
-    pub(crate) kinds: Vec<FaultKind>,
-    pub(crate) duration: Duration,
-    pub(crate) spares_majority: bool,
-}
-
 /// One scenario with the steps of its backgrounds and the values of its example.
 pub(crate) struct Template {
     pub(crate) path: PathBuf,
@@ -67,35 +59,18 @@ struct Step {
     planned: Vec<PlannedStep>,
 }
 
-impl RandomStep {
-    /// The error continues a sentence about an option.
-    pub(crate) fn of(template: &Template) -> Result<Self, String> {
-        let [step] = template.random_steps().collect::<Vec<_>>()[..] else {
-            return Err("needs a scenario with exactly one random step".to_owned());
-        };
-        if step.has_scope {
-            return Err("searches the members of the cluster; remove `including` or `only on`, and test a dependency as an application of its own".to_owned());
-        }
-        Ok(Self {
-            kinds: step.kinds.clone(),
-            duration: step.duration,
-            spares_majority: step.spares_majority,
-        })
-    }
+pub(crate) fn cuts_power(kinds: &[FaultKind]) -> bool {
+    use FaultKind::{PowerLosses, ReorderedWrites, TornWrites};
+    let mut kinds = kinds.iter();
+    kinds.any(|it| matches!(it, PowerLosses | TornWrites | ReorderedWrites))
+}
 
-    pub(crate) fn cuts_power(kinds: &[FaultKind]) -> bool {
-        use FaultKind::{PowerLosses, ReorderedWrites, TornWrites};
-        let mut kinds = kinds.iter();
-        kinds.any(|it| matches!(it, PowerLosses | TornWrites | ReorderedWrites))
-    }
+pub(crate) fn fails_disks(kinds: &[FaultKind]) -> bool {
+    kinds.contains(&FaultKind::FailingDisks) || kinds.contains(&FaultKind::SyncErrors)
+}
 
-    pub(crate) fn fails_disks(kinds: &[FaultKind]) -> bool {
-        kinds.contains(&FaultKind::FailingDisks) || kinds.contains(&FaultKind::SyncErrors)
-    }
-
-    pub(crate) fn has_crash_points(kinds: &[FaultKind]) -> bool {
-        kinds.contains(&FaultKind::Kills) || Self::cuts_power(kinds) || Self::fails_disks(kinds)
-    }
+pub(crate) fn has_crash_points(kinds: &[FaultKind]) -> bool {
+    kinds.contains(&FaultKind::Kills) || cuts_power(kinds) || fails_disks(kinds)
 }
 
 impl Template {
@@ -239,6 +214,17 @@ impl Template {
         self.steps.iter().any(|it| it.is_claim() && it.text == text)
     }
 
+    /// Its only random step, if that hits all members of the cluster. The error continues a sentence about an option.
+    pub(crate) fn random_step(&self) -> Result<&RandomFaults, String> {
+        let [step] = self.random_steps().collect::<Vec<_>>()[..] else {
+            return Err("needs a scenario with exactly one random step".to_owned());
+        };
+        if step.has_scope {
+            return Err("searches the members of the cluster; remove `including` or `only on`, and test a dependency as an application of its own".to_owned());
+        }
+        Ok(step)
+    }
+
     fn random_steps(&self) -> impl Iterator<Item = &RandomFaults> {
         self.steps.iter().filter_map(Step::faults)
     }
@@ -266,12 +252,14 @@ impl Template {
 
     /// A feature with this scenario alone. `comment` is its first lines.
     pub(crate) fn with(&self, faults: &impl Faults, comment: &str) -> String {
-        self.written(&self.steps, faults, comment)
+        let last = faults.last_steps(self);
+        self.written(&self.steps, |source| faults.steps(source), &last, comment)
     }
 
-    /// The same without the steps after the random one.
-    pub(crate) fn ending_with(&self, faults: &impl Faults) -> String {
-        self.written(&self.steps[..=self.steps_around_faults().0], faults, "")
+    /// The same with these `steps` in place of the random one and all after it.
+    pub(crate) fn ending_with(&self, steps: &str) -> String {
+        let own = &self.steps[..=self.steps_around_faults().0];
+        self.written(own, |_| steps.to_owned(), &[], "")
     }
 
     /// The steps that would stop the writer and the clients in place of the random one.
@@ -292,7 +280,13 @@ impl Template {
         writer.into_iter().chain(clients).collect()
     }
 
-    fn written(&self, own: &[Step], faults: &impl Faults, comment: &str) -> String {
+    fn written(
+        &self,
+        own: &[Step],
+        faults: impl Fn(usize) -> String,
+        last: &[String],
+        comment: &str,
+    ) -> String {
         let (mut text, mut sources) = (String::new(), 0..);
         let mut add = |indent: &str, lines: &str| {
             for line in lines.lines() {
@@ -316,7 +310,7 @@ impl Template {
                 add("    ", &step.after(previous.replace(step.kind)));
                 continue;
             }
-            let mut steps = faults.steps(sources.next().expect("there is no last one"));
+            let mut steps = faults(sources.next().expect("there is no last one"));
             if steps.is_empty() {
                 // Some failures need only time.
                 "When the cluster runs for 3 s".clone_into(&mut steps);
@@ -327,7 +321,7 @@ impl Template {
             add("    ", &steps);
             previous = Some(StepType::Action);
         }
-        add("    ", &faults.last_steps(self).join("\n"));
+        add("    ", &last.join("\n"));
         if is_outline {
             add("    ", LINE_BREAK_EXAMPLE);
         }
@@ -430,6 +424,8 @@ impl Step {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use trellis_harness::phrase::PlannedScenario;
     use trellis_scenario::Schedule;
 
@@ -475,7 +471,11 @@ Feature: F
             line: it.location().line,
             steps: it.steps().map(planned).collect(),
         });
-        Template::parse("a".as_ref(), text, line, &plans.collect())
+        let plans = Plans {
+            scenarios: plans.collect(),
+            problems: None,
+        };
+        Template::parse("a".as_ref(), text, line, &plans)
     }
 
     fn steps(text: &str) -> Vec<String> {

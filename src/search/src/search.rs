@@ -12,13 +12,13 @@ use std::{
 use futures::{StreamExt as _, stream::FuturesUnordered};
 use readable::counted;
 
-pub(crate) use self::attempt::{Failure, JobEnd};
+pub(crate) use self::attempt::JobEnd;
 use self::{
-    attempt::{Checked, Ended, attempt, run_trial},
+    attempt::{Ended, attempt, run_trial},
     disk::Disk,
 };
 use crate::{
-    Arguments, SearchError,
+    SearchError,
     points::Covered,
     table::{Entry, Outcome, Peers, Row, Table, Trial},
     trial::{Job, Run, Trials},
@@ -84,12 +84,13 @@ pub(crate) struct Found {
     /// As they were planned.
     pub(crate) peers: Option<Peers>,
     pub(crate) symptom: String,
-    pub(crate) failure: Failure,
+    pub(crate) run: Run,
+    /// Whether that run is a worker's, whose saved state has failed. No real crash has confirmed it yet.
+    pub(crate) is_state: bool,
 }
 
 pub(crate) struct Search<'a> {
     trials: &'a Trials,
-    arguments: &'a Arguments,
     table: &'a mut Table,
     strategy: &'a mut dyn Strategy,
     began: Instant,
@@ -103,14 +104,12 @@ pub(crate) struct Search<'a> {
 impl<'a> Search<'a> {
     pub(crate) fn new(
         trials: &'a Trials,
-        arguments: &'a Arguments,
         table: &'a mut Table,
         strategy: &'a mut dyn Strategy,
     ) -> Self {
         Self {
             earlier: table.rows().len(),
             trials,
-            arguments,
             table,
             strategy,
             began: Instant::now(),
@@ -122,7 +121,6 @@ impl<'a> Search<'a> {
     /// Runs trials until one shows a new symptom, none is left, or the time is over.
     pub(crate) async fn run(&mut self) -> Result<(), SearchError> {
         let trials = self.trials;
-        let arguments = self.arguments;
         let stop = &trials.interrupt.child_token();
         let mut running = FuturesUnordered::new();
         let mut result = Ok(());
@@ -133,9 +131,7 @@ impl<'a> Search<'a> {
                 && self.has_time()
                 && let Some(planned) = self.strategy.next()
             {
-                running.push(
-                    async move { (attempt(trials, arguments, &planned, stop).await, planned) },
-                );
+                running.push(async move { (attempt(trials, &planned, stop).await, planned) });
             }
             // After the stop, the others are awaited, so that they release their nodes.
             let Some((ended, planned)) = disk.watch(running.next()).await else {
@@ -144,7 +140,7 @@ impl<'a> Search<'a> {
             };
             if !stop.is_cancelled() {
                 result = ended.and_then(|ended| self.enter(planned, ended));
-                if result.is_err() || !self.found.is_empty() && !self.arguments.keep_going {
+                if result.is_err() || !self.found.is_empty() && !trials.arguments.keep_going {
                     stop.cancel();
                 }
             }
@@ -157,20 +153,21 @@ impl<'a> Search<'a> {
         let stop = &trials.interrupt;
         for (symptom, rows) in self.table.failures() {
             let is_found = self.found.iter().any(|it| it.symptom == symptom);
-            let is_over = self.arguments.search_for.is_zero() || stop.is_cancelled();
+            let is_over = trials.arguments.search_for.is_zero() || stop.is_cancelled();
             if is_found || is_over || self.table.finding(symptom).is_some() {
                 continue;
             }
             trials.say(format_args!("repeating an earlier failure: {symptom}"));
             let planned = self.strategy.plan(rows[0].trial.clone(), rows[0].seed);
-            let (_, mut run) = run_trial(trials, self.arguments, &planned, stop).await?;
+            let (_, mut run) = run_trial(trials, &planned, stop).await?;
             if run.record.verdict.fails_as(symptom) {
                 run.keep();
                 self.found.push(Found {
                     trial: planned.trial,
                     peers: planned.peers,
                     symptom: symptom.to_owned(),
-                    failure: Failure::Trial(run),
+                    run,
+                    is_state: false,
                 });
             }
         }
@@ -180,28 +177,24 @@ impl<'a> Search<'a> {
     /// Even the shortest new search begins its first trials.
     fn has_time(&self) -> bool {
         let is_new = self.earlier == 0 && self.table.rows().iter().all(Row::is_profile);
-        is_new || self.profiled.elapsed() < self.arguments.search_for
+        is_new || self.profiled.elapsed() < self.trials.arguments.search_for
     }
 
     fn enter(&mut self, planned: Planned, ended: Ended) -> Result<(), SearchError> {
-        let row = ended.row(&planned, self.trials, self.arguments);
+        let row = ended.row(&planned, self.trials);
         let own_rows = &self.table.rows()[self.earlier..];
         if row.is_profile() && own_rows.iter().all(Row::is_profile) {
             self.profiled = Instant::now();
         }
         let Planned { peers, job, .. } = planned;
-        match ended {
-            Ended::Recording(passed) | Ended::State(Checked::Passed(passed)) => {
-                self.add(row, job.zip(Some(JobEnd::Passed(passed.offer))))
+        let (run, end) = match ended {
+            Ended::Passed(passed) => {
+                return self.add(row, job.zip(Some(JobEnd::Passed(passed.offer))));
             }
-            Ended::State(Checked::Failed(_, run)) => {
-                let job = job.zip(Some(JobEnd::Failed));
-                self.add_run(row, job, peers, *run, Failure::State)
-            }
-            Ended::Trial(_, run, end) => {
-                self.add_run(row, job.zip(end), peers, *run, Failure::Trial)
-            }
-        }
+            Ended::FailedState(_, run) => (run, Some(JobEnd::Failed)),
+            Ended::Trial(_, run, end) => (run, end),
+        };
+        self.add_run(row, job.zip(end), peers, *run)
     }
 
     /// Adds the `row` of a `run` that has ended, and takes the first failure with each symptom as found.
@@ -211,7 +204,6 @@ impl<'a> Search<'a> {
         job: Option<(Job, JobEnd)>,
         peers: Option<Peers>,
         mut run: Run,
-        failure: fn(Run) -> Failure,
     ) -> Result<(), SearchError> {
         if row.is_profile() {
             for note in &run.record.blind_spots {
@@ -220,15 +212,13 @@ impl<'a> Search<'a> {
         }
         let trial = row.trial.clone();
         let outcome = row.outcome.clone();
+        let is_state = row.same.is_some();
         // One run of each kind is enough to look at, and a night of them could fill the disk.
         let is_first = match &outcome {
             Outcome::Passed | Outcome::NotReached => false,
             Outcome::Failed { symptom } => {
-                let failures = self.table.failures();
-                let is_known = failures
-                    .iter()
-                    .any(|(known, _)| is_same_symptom(known, symptom));
-                !is_known
+                let mut known = self.table.failures().into_iter();
+                !known.any(|(known, _)| is_same_symptom(known, symptom))
             }
             Outcome::NoResult { .. } => self.table.rows().iter().all(|row| row.outcome != outcome),
         };
@@ -236,18 +226,14 @@ impl<'a> Search<'a> {
         self.add(row, job)?;
         match outcome {
             Outcome::Failed { symptom } if is_first => {
-                let report = match trial {
-                    Trial::Seed(_) => run.record.verdict.report(),
-                    // The feature of the trial is gone by now.
-                    _ => &run.record.report_without_command,
-                };
-                self.trials
-                    .say(format_args!("\n{}\n", readable::text(report)));
+                let report = readable::text(run.record.report_of(&trial));
+                self.trials.say(format_args!("\n{report}\n"));
                 self.found.push(Found {
                     trial,
                     peers,
                     symptom,
-                    failure: failure(run),
+                    run,
+                    is_state,
                 });
             }
             Outcome::NoResult { .. } => self.require_results(&run)?,
@@ -258,12 +244,10 @@ impl<'a> Search<'a> {
 
     fn add(&mut self, row: Row, job: Option<(Job, JobEnd)>) -> Result<(), SearchError> {
         self.table.add(Entry::Trial(row))?;
+        let limit = self.trials.arguments.search_for;
         let time = Time {
             spent: self.began.elapsed(),
-            left: self
-                .arguments
-                .search_for
-                .saturating_sub(self.profiled.elapsed()),
+            left: limit.saturating_sub(self.profiled.elapsed()),
         };
         self.strategy.learn(self.table.rows(), job, time)
     }

@@ -2,7 +2,7 @@
 //!
 //! A scenario without a random step runs a few times, since its failure may depend on timing.
 
-use std::{collections::HashSet, time::Duration};
+use std::collections::HashSet;
 
 use readable::counted;
 use tokio_util::sync::CancellationToken;
@@ -10,11 +10,10 @@ use trellis_scenario::Schedule;
 use trellis_sessions::Reach;
 
 use crate::{
-    Arguments, SearchError,
-    arguments::Shard,
+    SearchError,
     outages::Outage,
     points::Covered,
-    scenario::{Faults, RandomStep},
+    scenario::Faults,
     search::{Conclusion, JobEnd, Planned, Strategy, Time},
     shrink::{RUNS, Shrinker, cancel_after},
     table::{Outcome, Row, Trial},
@@ -29,7 +28,6 @@ const DIRECTED_RUNS: usize = 4;
 
 pub(crate) struct Seeds<'a> {
     trials: &'a Trials,
-    shard: Shard,
     next: u64,
     /// Those that are left, the next one last.
     outages: Vec<Outage>,
@@ -39,7 +37,8 @@ pub(crate) struct Seeds<'a> {
 }
 
 impl<'a> Seeds<'a> {
-    pub(crate) fn new(trials: &'a Trials, arguments: &Arguments, first: u64, rows: &[Row]) -> Self {
+    pub(crate) fn new(trials: &'a Trials, first: u64, rows: &[Row]) -> Self {
+        let arguments = &trials.arguments;
         let time = humantime::format_duration(arguments.search_for);
         let jobs = trials.jobs;
         let mut runs_left = usize::MAX;
@@ -54,14 +53,14 @@ impl<'a> Seeds<'a> {
         } else {
             format!("trying seeds from {first} on for {time}, {jobs} at a time")
         });
-        let step = RandomStep::of(&trials.template).ok();
+        let step = trials.template.random_step().ok();
         let step = step.filter(|_| !arguments.spare_majority);
-        let kinds = step.map_or_default(|it| it.kinds);
+        let kinds = step.map_or_default(|it| it.kinds.as_slice());
         let is_due = |(outage, number): &(Outage, u64)| {
             let trial = Trial::Outage(outage.clone());
             arguments.shard.has(*number) && rows.iter().all(|row| row.trial != trial)
         };
-        let outages = Outage::all(&kinds, &trials.system).into_iter().zip(0..);
+        let outages = Outage::all(kinds, &trials.system).into_iter().zip(0..);
         let mut outages: Vec<Outage> = outages.filter(is_due).map(|it| it.0).collect();
         outages.reverse();
         let seeds = rows
@@ -69,12 +68,19 @@ impl<'a> Seeds<'a> {
             .filter(|row| matches!(row.trial, Trial::Seed(_)));
         Self {
             trials,
-            shard: arguments.shard,
             next: first,
             outages,
             runs_left,
             tried: seeds.map(|row| row.seed).collect(),
         }
+    }
+
+    /// Such as ` with 2 faults`; empty if the steps name the faults.
+    fn with_faults(&self, count: usize) -> String {
+        if self.trials.template.is_directed() {
+            return String::new();
+        }
+        format!(" with {}", counted(count, "fault"))
     }
 }
 
@@ -87,7 +93,7 @@ impl Strategy for Seeds<'_> {
         loop {
             let seed = self.next;
             self.next = seed.wrapping_add(1);
-            if self.shard.has(seed) && !self.tried.contains(&seed) {
+            if self.trials.arguments.shard.has(seed) && !self.tried.contains(&seed) {
                 return Some(self.plan(Trial::Seed(seed), seed));
             }
         }
@@ -116,13 +122,7 @@ impl Strategy for Seeds<'_> {
         let row = rows.last().expect("a trial has ended");
         let (name, faults) = match &row.trial {
             Trial::Outage(outage) => (outage.to_string(), String::new()),
-            _ if self.trials.template.is_directed() => {
-                (format!("seed {}", row.seed), String::new())
-            }
-            _ => (
-                format!("seed {}", row.seed),
-                format!(" with {}", counted(row.faults, "fault")),
-            ),
+            _ => (format!("seed {}", row.seed), self.with_faults(row.faults)),
         };
         let outcome = match &row.outcome {
             Outcome::Passed => format!("passed{faults}"),
@@ -152,11 +152,7 @@ impl Strategy for Seeds<'_> {
             0 => String::new(),
             others => format!("; {others} more had no result"),
         };
-        let faults = if self.trials.template.is_directed() {
-            String::new()
-        } else {
-            format!(" with {}", counted(faults, "fault"))
-        };
+        let faults = self.with_faults(faults);
         Ok(Conclusion {
             covered: format!("{}{faults}{rest}", counted(runs, "run")),
             points: Covered::default(),
@@ -166,23 +162,15 @@ impl Strategy for Seeds<'_> {
 }
 
 /// Returns the text of the finding, or `None` if it came only from a shortened wait.
-pub(crate) async fn shrink(
-    trials: &Trials,
-    arguments: &Arguments,
-    found: Run,
-) -> Result<Option<String>, SearchError> {
+pub(crate) async fn shrink(trials: &Trials, found: Run) -> Result<Option<String>, SearchError> {
     let schedule = found.record.schedule.clone();
     let shrinker = Shrinker::new(trials, found, schedule, Shrinker::progress)?;
-    let reduce = async |it: &mut Shrinker<'_, Schedule>, stop: &CancellationToken| {
-        it.reduce(arguments.shrink_for, stop).await
-    };
-    shrinker.run(arguments, reduce).await
+    shrinker.run(Shrinker::reduce).await
 }
 
 /// The same for a crash of all nodes.
 pub(crate) async fn shrink_outage(
     trials: &Trials,
-    arguments: &Arguments,
     outage: Outage,
     found: Run,
 ) -> Result<Option<String>, SearchError> {
@@ -191,7 +179,7 @@ pub(crate) async fn shrink_outage(
         it.take_reliable(it.best.simpler(), stop).await.map(drop)
     };
     let shrinker = Shrinker::new(trials, found, outage, progress)?;
-    shrinker.run(arguments, reduce).await
+    shrinker.run(reduce).await
 }
 
 impl Faults for Schedule {
@@ -211,19 +199,14 @@ impl Faults for Schedule {
 
 impl Shrinker<'_, Schedule> {
     /// Begins with the faults around the violation, and with each fault alone. Then it takes a simpler schedule that still fails, until there is none.
-    async fn reduce(
-        &mut self,
-        budget: Duration,
-        stop: &CancellationToken,
-    ) -> Result<(), SearchError> {
+    async fn reduce(&mut self, stop: &CancellationToken) -> Result<(), SearchError> {
         if self.trials.template.is_directed() {
             return Ok(());
         }
         self.take_any(self.found.record.suspects.clone(), stop)
             .await?;
         while self.take_any(self.with_fewer_faults(), stop).await? {}
-        self.try_without_faults(budget / PARTS_WITHOUT_FAULTS, stop)
-            .await?;
+        self.try_without_faults(stop).await?;
         self.is_complete = !stop.is_cancelled();
         while self
             .take_reliable(self.best.with_shorter_waits(), stop)
@@ -238,20 +221,13 @@ impl Shrinker<'_, Schedule> {
         fewer
     }
 
-    async fn try_without_faults(
-        &mut self,
-        within: Duration,
-        stop: &CancellationToken,
-    ) -> Result<(), SearchError> {
-        let shortest = self
-            .found
-            .took
-            .saturating_sub(self.found.record.schedule.duration());
-        let took = self
-            .example
-            .as_ref()
-            .map(|it| it.took.saturating_sub(self.best.duration()));
-        if self.best.faults() == 0 || took.unwrap_or(shortest) > within {
+    async fn try_without_faults(&mut self, stop: &CancellationToken) -> Result<(), SearchError> {
+        let within = self.trials.arguments.shrink_for / PARTS_WITHOUT_FAULTS;
+        let (run, schedule) = match &self.example {
+            Some(run) => (run, &self.best),
+            None => (&self.found, &self.found.record.schedule),
+        };
+        if self.best.faults() == 0 || run.took.saturating_sub(schedule.duration()) > within {
             return Ok(());
         }
         let stop = stop.child_token();

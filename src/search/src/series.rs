@@ -107,7 +107,7 @@ pub(crate) async fn explore_all(
         let has_no_fault = template.has_tag(NO_FAULT);
         let trials = Trials::new(template, own(folder), &arguments, surroundings).await;
         let ending = match trials {
-            Ok(trials) => Box::pin(explore_scenario(&trials, &arguments, &mut totals)).await,
+            Ok(mut trials) => Box::pin(explore_scenario(&mut trials, &mut totals)).await,
             Err(error) if has_no_fault => Err(error.affecting(Extent::Series)),
             Err(error) => Err(error),
         };

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use trellis_sessions::Trial as Phase;
 
 use crate::{
-    Arguments, SearchError,
+    SearchError,
     call::Call,
     error::cannot_write,
     scenario::Faults,
@@ -85,9 +85,9 @@ impl<'a, F: Faults> Shrinker<'a, F> {
     /// Lets `reduce` work until its token is cancelled. Returns the text of the finding, or `None` if the failure came only from a shortened wait.
     pub(crate) async fn run(
         mut self,
-        arguments: &Arguments,
         reduce: impl AsyncFnOnce(&mut Self, &CancellationToken) -> Result<(), SearchError>,
     ) -> Result<Option<String>, SearchError> {
+        let arguments = &self.trials.arguments;
         self.save(&self.summary())?;
         if !self.trials.template.is_directed() {
             self.trials.say(format_args!(
@@ -243,12 +243,12 @@ impl<'a, F: Faults> Shrinker<'a, F> {
         let due = due.into_iter().take_while(|_| !stop.is_cancelled());
         let trials = stream::iter(due).map(|candidate| async move {
             let trials = self.trials;
+            let seed = self.found.seed;
             let ended = match candidate {
                 Some(faults) => {
                     let feature = trials.template.with(faults, "");
-                    trials
-                        .run_feature(&feature, self.found.seed, Phase::Shrinking, stop)
-                        .await
+                    let ended = trials.run_feature(&feature, seed, Phase::Shrinking, stop);
+                    ended.await
                 }
                 None if self.is_confirmed.get() => {
                     trials.run(&self.replay(), Phase::Shrinking, stop).await
@@ -318,11 +318,12 @@ pub(crate) async fn cancel_after(limit: Duration, stop: &CancellationToken) {
 /// The standard feature is in the folder of its search, where nobody would keep a finding.
 fn create_output(trials: &Trials) -> Result<PathBuf, SearchError> {
     let name = format!("{}.feature", trials.system.application);
-    let own = trials
-        .is_standard
-        .then(|| create_beside(name.as_ref()).ok());
-    own.flatten()
-        .map_or_else(|| create_beside(&trials.template.path), Ok)
+    if trials.arguments.feature.is_none()
+        && let Ok(own) = create_beside(name.as_ref())
+    {
+        return Ok(own);
+    }
+    create_beside(&trials.template.path)
 }
 
 /// Creates `NAME-shrunk.feature`, or the first free name with a number after that.

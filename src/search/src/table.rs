@@ -150,6 +150,15 @@ struct Entries {
     findings: Vec<(String, String)>,
 }
 
+impl Trial {
+    pub(crate) fn crashes(&self) -> Option<&Crashes> {
+        match self {
+            Self::Crashes(crashes) => Some(crashes),
+            _ => None,
+        }
+    }
+}
+
 impl Row {
     pub(crate) fn is_profile(&self) -> bool {
         matches!(self.trial, Trial::Profile(_))

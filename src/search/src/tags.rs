@@ -2,11 +2,7 @@
 
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
-use crate::{
-    Arguments, SearchError,
-    scenario::{RandomStep, Template},
-    subject::System,
-};
+use crate::{Arguments, SearchError, scenario::Template, subject::System};
 
 /// It has no fault. If its `Given` steps fail, the files are wrong and the series ends.
 pub(crate) const NO_FAULT: &str = "@no-fault";
@@ -41,7 +37,7 @@ impl Arguments {
     ) -> Result<Self, SearchError> {
         let mut all = self.clone();
         all.spare_majority |= template.has_tag(SPARE_MAJORITY)
-            || RandomStep::of(template).is_ok_and(|it| it.spares_majority);
+            || template.random_step().is_ok_and(|it| it.spares_majority);
         if !self.crash_points {
             return Ok(all);
         }

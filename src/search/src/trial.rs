@@ -39,8 +39,7 @@ const OUTPUT: &str = "output.txt";
 pub(crate) struct Trials {
     pub(crate) template: Template,
     pub(crate) system: System,
-    /// Whether the scenario is one of those for the promises.
-    pub(crate) is_standard: bool,
+    pub(crate) arguments: Arguments,
     pub(crate) jobs: usize,
     pub(crate) interrupt: CancellationToken,
     progress: fn(&str),
@@ -98,7 +97,7 @@ impl Trials {
         let mut trials = Self {
             template,
             system: System::default(),
-            is_standard: arguments.feature.is_none(),
+            arguments: arguments.clone(),
             options: Options::resolve(surroundings, arguments)?,
             jobs: job_count(arguments.jobs),
             folder,

@@ -14,7 +14,7 @@ use trellis_runtime::{BLIND_SPOT, FileCalls, Listing, own_words};
 use trellis_scenario::{RecordedRound, Schedule, kv::Anomaly};
 use trellis_sessions::{LASTING_ERROR, LIKELY_LOSS, Reach};
 
-use crate::{SearchError, scenario::Template};
+use crate::{SearchError, scenario::Template, table::Trial};
 
 const ENDS: &str = "a node ends by itself";
 /// The kind of the fact for each fault of a timeline.
@@ -176,6 +176,14 @@ impl Failed {
 }
 
 impl Record {
+    /// Its failure report. Only a seed has a command in it, since the feature of any other `trial` is gone by now.
+    pub(crate) fn report_of(&self, trial: &Trial) -> &str {
+        match trial {
+            Trial::Seed(_) => self.verdict.report(),
+            _ => &self.report_without_command,
+        }
+    }
+
     /// Whether a node has not got to its crash point.
     pub(crate) fn has_missed_point(&self) -> bool {
         self.calls
@@ -300,13 +308,9 @@ impl Record {
             [(Status::Passed, _)] => (Verdict::Passed, u64::MAX, u64::MAX),
             [(Status::Failed, Some(reason))] => {
                 let at_the_end = || Failed::at(beginning(&reason.message), u64::MAX);
-                let Failed {
-                    symptom,
-                    at_us,
-                    cause_us,
-                } = failure.unwrap_or_else(at_the_end);
-                let verdict = Verdict::of_failure(failed_as, symptom, reason.details.clone());
-                (verdict, at_us, cause_us)
+                let first = failure.unwrap_or_else(at_the_end);
+                let verdict = Verdict::of_failure(failed_as, first.symptom, reason.details.clone());
+                (verdict, first.at_us, first.cause_us)
             }
             _ => return Ok(None),
         };

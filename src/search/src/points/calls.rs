@@ -3,7 +3,7 @@
 use trellis_harness::Offer;
 use trellis_runtime::Listing;
 
-use super::{Aim, crashes_of};
+use super::Aim;
 use crate::{
     subject::System,
     table::{Calls, Phase, Trial},
@@ -12,7 +12,7 @@ use crate::{
 
 /// The same as [`calls_of`] for the `offer` of a worker.
 pub(crate) fn offered_calls(trial: &Trial, offer: &Offer, system: &System) -> Vec<Calls> {
-    let phase = match crashes_of(trial) {
+    let phase = match trial.crashes() {
         None => Phase::Workload,
         Some(crashes) if crashes.second.is_none() => Phase::Recovery,
         Some(_) => return Vec::new(),
@@ -42,7 +42,7 @@ pub(crate) fn calls_of(trial: &Trial, record: &Record, aim: Option<&Aim>) -> Vec
             }
             _ => return None,
         };
-        let (node, kind) = match crashes_of(trial) {
+        let (node, kind) = match trial.crashes() {
             Some(crashes) => (crashes.node.clone(), None),
             // The profile of a node that catches up lists no other one.
             None if record.victims.is_empty() => (only?.clone(), None),

@@ -110,13 +110,10 @@ impl Coverage {
             .flat_map(Row::all_crashes);
         let had: BTreeSet<Action> = crashes.map(|it| it.last().0.action).collect();
         let has = |is_of_kind: fn(Action) -> bool| had.iter().copied().any(is_of_kind);
+        let is_power_loss = |it: Action| !it.is_kill() && !it.fails_disk();
         let faults = [
             (actions.kills, "a kill", has(Action::is_kill)),
-            (
-                actions.power_losses,
-                "a power loss",
-                has(|it| !it.is_kill() && !it.fails_disk()),
-            ),
+            (actions.power_losses, "a power loss", has(is_power_loss)),
             (
                 actions.failing_disks,
                 "a failing disk",

@@ -9,10 +9,9 @@ use trellis_scenario::FaultKind;
 
 use super::names::{Name, Names};
 use crate::{
-    Arguments, SearchError,
+    SearchError,
     outages::{KILL_ALL, LAG, START_VICTIM_FIRST, VICTIM},
-    scenario::{Faults, RandomStep, Template},
-    subject::System,
+    scenario::{Faults, Template, cuts_power, fails_disks, has_crash_points},
     table::{Peers, Phase},
     trial::Trials,
 };
@@ -113,37 +112,34 @@ pub(crate) struct Aim {
 }
 
 impl Aim {
-    pub(crate) fn of(system: &System, arguments: &Arguments) -> Option<Self> {
-        let node = match arguments.during {
-            Some(_) => system.victims().into_iter().next(),
-            None => system.follower().filter(|_| arguments.catches_up),
+    pub(crate) fn of(trials: &Trials) -> Option<Self> {
+        let system = &trials.system;
+        let request = trials.arguments.during.clone();
+        let node = match request {
+            Some(_) => system.victims().into_iter().next()?,
+            None => system.follower().filter(|_| trials.arguments.catches_up)?,
         };
-        Some(Self {
-            node: node?,
-            request: arguments.during.clone(),
-        })
+        Some(Self { node, request })
     }
 }
 
 impl Actions {
-    /// Those of the random step of `template`.
-    pub(crate) fn of(template: &Template, arguments: &Arguments) -> Result<Self, SearchError> {
+    /// Those of the random step of the scenario.
+    pub(crate) fn of(trials: &Trials) -> Result<Self, SearchError> {
         let refused = |problem: &str| SearchError::new(format!("--crash-points {problem}"));
-        let RandomStep {
-            kinds, duration, ..
-        } = RandomStep::of(template).map_err(|it| refused(&it))?;
-        if !RandomStep::has_crash_points(&kinds) {
+        let step = trials.template.random_step().map_err(|it| refused(&it))?;
+        if !has_crash_points(&step.kinds) {
             return Err(refused(
                 "needs `kills`, `power losses` or `failing disks` in the random step",
             ));
         }
         let actions = Self {
-            kills: kinds.contains(&FaultKind::Kills),
-            power_losses: RandomStep::cuts_power(&kinds),
-            failing_disks: RandomStep::fails_disks(&kinds),
-            window: duration,
+            kills: step.kinds.contains(&FaultKind::Kills),
+            power_losses: cuts_power(&step.kinds),
+            failing_disks: fails_disks(&step.kinds),
+            window: step.duration,
         };
-        let is_aimed = arguments.during.is_some() || arguments.catches_up;
+        let is_aimed = trials.arguments.during.is_some() || trials.arguments.catches_up;
         if is_aimed && actions.crashes().next().is_none() {
             return Err(refused(
                 "with --during or @catch-up needs `kills` or `power losses` in the random step",
@@ -310,7 +306,6 @@ impl Plan {
     /// The plan of a trial. Without `crashes`, it is a profile.
     pub(super) fn new(
         trials: &Trials,
-        arguments: &Arguments,
         window: Duration,
         crashes: Option<Crashes>,
         peers: Option<Peers>,
@@ -321,7 +316,7 @@ impl Plan {
             sends_again: restarts && trials.template.request_again.get().is_some(),
             lists_recovery: trials.system.has_recovery()
                 && crashes.as_ref().is_some_and(|it| it.second.is_none()),
-            aim: Aim::of(&trials.system, arguments),
+            aim: Aim::of(trials),
             lags: peers == Some(Peers::Lagging),
             restarts,
             checked: None,

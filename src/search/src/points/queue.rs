@@ -23,7 +23,7 @@ use crate::{
     Arguments,
     choice::Choice,
     subject::stable_hash,
-    table::{Outcome, Phase, Row, Trial},
+    table::{Outcome, Phase, Row},
     trial::Job,
 };
 
@@ -308,10 +308,7 @@ impl<'a> Queue<'a> {
     }
 
     fn add_row(&mut self, row: &Row) {
-        let crashes = match &row.trial {
-            Trial::Crashes(crashes) => Some(crashes),
-            _ => None,
-        };
+        let crashes = row.trial.crashes();
         // After a crash that fails by itself, each point of the recovery would be blamed for that.
         let is_sound = matches!(row.outcome, Outcome::Passed | Outcome::NotReached);
         let lists = row.calls.iter();

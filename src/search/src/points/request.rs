@@ -4,27 +4,17 @@ use super::{
     names::is_in_data,
     plan::{Aim, LIST, named},
 };
-use crate::{
-    Arguments, SearchError, error::Extent, scenario::Faults, trial::Trials, verdict::Verdict,
-};
-
-/// The steps in place of the random one.
-#[derive(Clone, PartialEq, Eq, Hash)]
-struct Steps(String);
+use crate::{SearchError, error::Extent, trial::Trials, verdict::Verdict};
 
 /// Sets [`Template::request_again`](crate::scenario::Template::request_again), if the request succeeds both times.
 ///
 /// # Errors
 /// The request makes no call in the data folder, so that all its crash points would be those of the clients.
-pub(crate) async fn try_request(
-    trials: &Trials,
-    arguments: &Arguments,
-    seed: u64,
-) -> Result<(), SearchError> {
+pub(crate) async fn try_request(trials: &Trials, seed: u64) -> Result<(), SearchError> {
     let Some(Aim {
         node,
         request: Some(request),
-    }) = Aim::of(&trials.system, arguments)
+    }) = Aim::of(trials)
     else {
         return Ok(());
     };
@@ -33,7 +23,7 @@ pub(crate) async fn try_request(
     let list = format!("{LIST} {}", named(&node));
     let mut steps = template.steps_until_quiet();
     steps.extend([&list, &send, &list, &send].map(String::as_str));
-    let feature = template.ending_with(&Steps(format!("When {}", steps.join("\nAnd "))));
+    let feature = template.ending_with(&format!("When {}", steps.join("\nAnd ")));
     let phase = trellis_sessions::Trial::Searching;
     let ended = trials.run_feature(&feature, seed, phase, &trials.interrupt);
     let record = ended.await?.record;
@@ -60,18 +50,4 @@ pub(super) fn without_calls(request: &str) -> SearchError {
         "there is no crash point: the node made no call in its data folder before it answered {request}"
     );
     SearchError::new(text).affecting(Extent::Coverage)
-}
-
-impl Faults for Steps {
-    fn steps(&self, _: usize) -> String {
-        self.0.clone()
-    }
-
-    fn count(&self) -> usize {
-        0
-    }
-
-    fn summary(&self) -> String {
-        String::new()
-    }
 }

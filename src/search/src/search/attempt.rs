@@ -9,7 +9,7 @@ use trellis_sessions::Trial as Phase;
 
 use super::Planned;
 use crate::{
-    Arguments, SearchError,
+    SearchError,
     error::Extent,
     points::{Aim, calls_of, offered_calls},
     table::{Outcome, Peers, Row, Trial},
@@ -24,16 +24,10 @@ const INTERRUPTED: &str = "it was interrupted";
 pub(super) enum Ended {
     /// With the end of the job that has decided nothing before it.
     Trial(Outcome, Box<Run>, Option<JobEnd>),
-    /// A worker has run a profile, and has saved its states.
-    Recording(Passed),
-    State(Checked),
-}
-
-/// The verdict on a saved state.
-pub(super) enum Checked {
+    /// A worker has run a profile and saved its states, or has checked one of those.
     Passed(Passed),
-    /// The symptom, and the run of the worker, which has ended with it.
-    Failed(String, Box<Run>),
+    /// The symptom of a saved state, and the run of the worker, which has ended with it.
+    FailedState(String, Box<Run>),
 }
 
 /// What has become of a worker.
@@ -48,23 +42,9 @@ pub(crate) enum JobEnd {
     Lost,
 }
 
-/// The run that has shown a failure.
-pub(crate) enum Failure {
-    Trial(Run),
-    /// That of a worker. No real crash has confirmed it yet.
-    State(Run),
-}
-
-impl Failure {
-    pub(crate) fn into_run(self) -> Run {
-        let (Self::Trial(run) | Self::State(run)) = self;
-        run
-    }
-}
-
 impl Ended {
     /// Its row in the table, so far without a folder.
-    pub(super) fn row(&self, planned: &Planned, trials: &Trials, arguments: &Arguments) -> Row {
+    pub(super) fn row(&self, planned: &Planned, trials: &Trials) -> Row {
         let trial = &planned.trial;
         let row = |outcome, seed, took: Duration| Row {
             trial: trial.clone(),
@@ -81,22 +61,21 @@ impl Ended {
         let mut row = match self {
             Self::Trial(outcome, run, _) => {
                 let record = &run.record;
-                let aim = Aim::of(&trials.system, arguments);
                 let helped = planned.peers.filter(|_| record.was_helped);
                 Row {
                     faults: faults_of(trial, record, trials),
                     peers: helped.map(|_| Peers::Healthy).or(planned.peers),
                     reach: record.reach,
-                    calls: calls_of(trial, record, aim.as_ref()),
+                    calls: calls_of(trial, record, Aim::of(trials).as_ref()),
                     ..row(outcome.clone(), run.seed, run.took)
                 }
             }
-            Self::Recording(passed) | Self::State(Checked::Passed(passed)) => Row {
+            Self::Passed(passed) => Row {
                 calls: offered_calls(trial, &passed.offer, &trials.system),
                 ..row(Outcome::Passed, passed.seed, passed.took)
             },
             // It has no calls, since the lists of its worker are those of the recording.
-            Self::State(Checked::Failed(symptom, run)) => {
+            Self::FailedState(symptom, run) => {
                 let symptom = symptom.clone();
                 Row {
                     reach: run.record.reach,
@@ -104,8 +83,8 @@ impl Ended {
                 }
             }
         };
-        if let (Self::State(_), Trial::Crashes(crashes), Some(Job::Check(.., same))) =
-            (self, trial, &planned.job)
+        if let (Trial::Crashes(crashes), Some(Job::Check(.., same))) = (trial, &planned.job)
+            && !matches!(self, Self::Trial(..))
         {
             row.faults = crashes.count();
             row.same = Some(same.clone());
@@ -117,7 +96,6 @@ impl Ended {
 /// Runs the job of an entry, or its trial unless that job passes or shows a violation.
 pub(super) async fn attempt(
     trials: &Trials,
-    arguments: &Arguments,
     planned: &Planned,
     stop: &CancellationToken,
 ) -> Result<Ended, SearchError> {
@@ -132,7 +110,7 @@ pub(super) async fn attempt(
         },
         None => None,
     };
-    let (outcome, run) = run_trial(trials, arguments, planned, stop).await?;
+    let (outcome, run) = run_trial(trials, planned, stop).await?;
     if matches!(planned.job, Some(Job::Record(..))) && outcome == Outcome::Passed {
         let reason = "the run that was to save its states has failed, as it does on a full disk";
         trials.say_once(&keeps_trials(reason));
@@ -144,8 +122,7 @@ pub(super) async fn attempt(
 fn judge(job: &Job, reply: Reply) -> ControlFlow<Ended, JobEnd> {
     let is_check = matches!(job, Job::Check(..));
     ControlFlow::Break(match reply {
-        Reply::Passed(passed) if is_check => Ended::State(Checked::Passed(passed)),
-        Reply::Passed(passed) => Ended::Recording(passed),
+        Reply::Passed(passed) => Ended::Passed(passed),
         Reply::Refused => return ControlFlow::Continue(JobEnd::Refused),
         Reply::Spoilt => return ControlFlow::Continue(JobEnd::Lost),
         Reply::Ended(run) => match &run.record.verdict {
@@ -155,11 +132,8 @@ fn judge(job: &Job, reply: Reply) -> ControlFlow<Ended, JobEnd> {
                 symptom,
                 is_inconclusive: false,
                 ..
-            } if is_check => Ended::State(Checked::Failed(symptom.clone(), run)),
-            Verdict::Interrupted => {
-                let reason = INTERRUPTED.to_owned();
-                Ended::Trial(Outcome::NoResult { reason }, run, Some(JobEnd::Lost))
-            }
+            } if is_check => Ended::FailedState(symptom.clone(), run),
+            Verdict::Interrupted => Ended::Trial(no_result(INTERRUPTED), run, Some(JobEnd::Lost)),
             _ => return ControlFlow::Continue(JobEnd::Lost),
         },
     })
@@ -168,7 +142,6 @@ fn judge(job: &Job, reply: Reply) -> ControlFlow<Ended, JobEnd> {
 /// Runs a trial, and once more at once if its claims had too little evidence. A fault that does so twice has broken something.
 pub(super) async fn run_trial(
     trials: &Trials,
-    arguments: &Arguments,
     planned: &Planned,
     stop: &CancellationToken,
 ) -> Result<(Outcome, Run), SearchError> {
@@ -184,7 +157,7 @@ pub(super) async fn run_trial(
         };
         let faults = faults_of(&planned.trial, &run.record, trials);
         // The kill that makes a node fall behind is a fault too.
-        let has_fault = faults > 0 || arguments.catches_up && run.record.has_fault;
+        let has_fault = faults > 0 || trials.arguments.catches_up && run.record.has_fault;
         let outcome = if trials.template.has_tag(NO_FAULT) {
             outcome_without_fault(&run.record)
         } else {
@@ -217,17 +190,11 @@ fn faults_of(trial: &Trial, record: &Record, trials: &Trials) -> usize {
 fn outcome_without_fault(record: &Record) -> Result<Outcome, SearchError> {
     let extent = match &record.verdict {
         Verdict::Passed => return Ok(Outcome::Passed),
-        Verdict::Interrupted => {
-            let reason = INTERRUPTED.to_owned();
-            return Ok(Outcome::NoResult { reason });
-        }
+        Verdict::Interrupted => return Ok(no_result(INTERRUPTED)),
         _ if record.reach.is_none() && !record.is_set_up => Extent::Series,
         _ if !record.is_set_up => Extent::Clients,
         Verdict::Invalid { .. } => Extent::Series,
-        Verdict::Failed {
-            is_inconclusive: true,
-            ..
-        } => Extent::Scenario,
+        verdict if verdict.is_inconclusive() => Extent::Scenario,
         Verdict::Failed { symptom, .. } => {
             let symptom = symptom.clone();
             return Ok(Outcome::Failed { symptom });
@@ -241,42 +208,25 @@ fn outcome_without_fault(record: &Record) -> Result<Outcome, SearchError> {
 /// Decides first whether the faults have happened, and only then what the verdict means.
 fn outcome_of(trial: &Trial, run: &Run, has_fault: bool) -> Result<Outcome, SearchError> {
     let record = &run.record;
-    let no_result = |reason: &str| {
-        let reason = reason.to_owned();
-        Ok(Outcome::NoResult { reason })
-    };
-    let without_fault = |report: &str| {
-        // The feature of any other trial is gone by now, so it cannot be run again.
-        let is_seed = matches!(trial, Trial::Seed(_));
-        let report = if is_seed {
-            report
-        } else {
-            &record.report_without_command
+    let without_fault = || {
+        let problem = match trial {
+            Trial::Seed(_) | Trial::Outage(_) => "the scenario fails before its first random fault",
+            Trial::Profile(_) => "the scenario fails without any fault",
+            Trial::Crashes(_) => {
+                "the scenario fails in a run in which no node has crashed at its point"
+            }
         };
-        Err(SearchError::new(match trial {
-            Trial::Seed(_) | Trial::Outage(_) => {
-                format!("the scenario fails before its first random fault:\n{report}")
-            }
-            Trial::Profile(_) => {
-                format!("the scenario fails without any fault:\n{report}")
-            }
-            Trial::Crashes(_) => format!(
-                "the scenario fails in a run in which no node has crashed at its point:\n{report}"
-            ),
-        }))
+        let report = record.report_of(trial);
+        Err(SearchError::new(format!("{problem}:\n{report}")))
     };
     match &record.verdict {
         Verdict::Passed => Ok(Outcome::Passed),
-        Verdict::Interrupted => no_result(INTERRUPTED),
-        Verdict::Failed { report, .. } | Verdict::Invalid { report, .. }
-            if matches!(trial, Trial::Profile(_)) && !has_fault =>
-        {
-            without_fault(report)
-        }
+        Verdict::Interrupted => Ok(no_result(INTERRUPTED)),
+        _ if matches!(trial, Trial::Profile(_)) && !has_fault => without_fault(),
         Verdict::Invalid {
             kind: kind @ VerdictKind::Environment,
             ..
-        } => no_result(kind.meaning()),
+        } => Ok(no_result(kind.meaning())),
         Verdict::Invalid { kind, report } => Err(SearchError::new(format!(
             "cannot go on after seed {}, since {}:\n{report}",
             run.seed,
@@ -288,11 +238,16 @@ fn outcome_of(trial: &Trial, run: &Run, has_fault: bool) -> Result<Outcome, Sear
             ..
         } if record.has_failed_fault || !has_fault => match trial {
             Trial::Crashes(_) if record.has_missed_point() => Ok(Outcome::NotReached),
-            _ => no_result(symptom),
+            _ => Ok(no_result(symptom)),
         },
-        Verdict::Failed { report, .. } if !has_fault => without_fault(report),
+        Verdict::Failed { .. } if !has_fault => without_fault(),
         Verdict::Failed { symptom, .. } => Ok(Outcome::Failed {
             symptom: symptom.clone(),
         }),
     }
+}
+
+fn no_result(reason: &str) -> Outcome {
+    let reason = reason.to_owned();
+    Outcome::NoResult { reason }
 }

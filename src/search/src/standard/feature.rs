@@ -11,7 +11,7 @@ use super::{
 use crate::{
     outages::Outage,
     points::named,
-    scenario::{Faults as _, RandomStep},
+    scenario::{Faults as _, cuts_power, fails_disks, has_crash_points},
     subject::System,
     tags::{self, CATCH_UP, CRASH_POINTS, NO_FAULT, SPARE_MAJORITY},
 };
@@ -25,8 +25,7 @@ const GATHER_DATA: &str = "the cluster runs for 2 seconds";
 /// What one scenario does between the start of its workload and its claims.
 struct Faults {
     loses_writes: bool,
-    /// Those that come before the workload.
-    preparations: Vec<&'static str>,
+    damages_files: bool,
     steps: String,
 }
 
@@ -47,13 +46,13 @@ pub(super) fn feature(system: &System, promises: &Promises) -> Result<String, St
         return Err(r#"`promises.survives` is empty; name a fault such as "kills""#.to_owned());
     }
     let mut crashes = kinds.clone();
-    crashes.retain(|kind| *kind == FaultKind::Kills || RandomStep::cuts_power(&[*kind]));
+    crashes.retain(|kind| *kind == FaultKind::Kills || cuts_power(&[*kind]));
     if crashes.is_empty() && !promises.during.is_empty() {
         return Err(
             r#"`promises.during` needs "kills" or "power losses" in `survives`"#.to_owned(),
         );
     }
-    if promises.strict_disks && !RandomStep::cuts_power(&kinds) {
+    if promises.strict_disks && !cuts_power(&kinds) {
         return Err(r#"`promises.strict_disks` needs "power losses" in `survives`"#.to_owned());
     }
     let is_command = |it: &&String| it.starts_with("run ") || it.starts_with("driver ");
@@ -97,7 +96,7 @@ impl Faults {
     fn new(steps: String, loses_writes: bool) -> Self {
         Self {
             loses_writes,
-            preparations: Vec::new(),
+            damages_files: false,
             steps,
         }
     }
@@ -106,10 +105,7 @@ impl Faults {
 impl Writer<'_> {
     /// Its `Given` steps try each part of the application file.
     fn no_fault(&mut self) {
-        let Workload {
-            size, steps: work, ..
-        } = &self.workload;
-        let mut given = Vec::from_iter(size.clone());
+        let mut given = Vec::from_iter(self.workload.size.clone());
         if self.workload.has_keys {
             given.push("I write 1 key".to_owned());
             if self.system.has_deletes && !self.promises.write_once {
@@ -118,22 +114,15 @@ impl Writer<'_> {
             }
             given.push(NOTHING_LOST.to_owned());
         }
-        given.extend(work.iter().cloned());
+        given.extend_from_slice(&self.workload.steps);
         given.extend(self.workload.write.map(str::to_owned));
         let node = named(&self.system.victims().swap_remove(0));
         let requests = self.promises.during.iter();
         given.extend(requests.map(|it| format!("I send {} to {node}", readable::line(it))));
         let cluster = self.promises.cluster_step();
-        self.write(
-            NO_FAULT,
-            "No fault",
-            &cluster,
-            &given,
-            &self
-                .workload
-                .write
-                .map_or_default(|_| format!("When {GATHER_DATA}")),
-        );
+        let write = self.workload.write;
+        let when = write.map_or_default(|_| format!("When {GATHER_DATA}"));
+        self.write(NO_FAULT, "No fault", &cluster, &given, &when);
     }
 
     fn requests(&mut self, crashes: &[FaultKind]) {
@@ -155,7 +144,7 @@ impl Writer<'_> {
                 &format!("Crash points during {request}"),
                 &faults,
             );
-            self.crash_after(&request, RandomStep::cuts_power(crashes));
+            self.crash_after(&request, cuts_power(crashes));
         }
     }
 
@@ -183,28 +172,14 @@ impl Writer<'_> {
     }
 
     fn deposed_leaders(&mut self) {
+        use FaultKind::{Kills, Partitions, Pauses};
         if !self.system.has_leader || self.system.nodes.len() < 3 {
             return;
         }
         for (kind, name, fault, heal) in [
-            (
-                FaultKind::Partitions,
-                "isolated",
-                "isolate",
-                "heal the network",
-            ),
-            (
-                FaultKind::Pauses,
-                "paused",
-                "pause",
-                "resume the paused nodes",
-            ),
-            (
-                FaultKind::Kills,
-                "killed",
-                "kill",
-                "start the stopped nodes",
-            ),
+            (Partitions, "isolated", "isolate", "heal the network"),
+            (Pauses, "paused", "pause", "resume the paused nodes"),
+            (Kills, "killed", "kill", "start the stopped nodes"),
         ] {
             if self.kinds.contains(&kind) {
                 let steps = format!("When I {fault} the leader\nAnd {FALL_BEHIND}\nAnd I {heal}");
@@ -234,18 +209,14 @@ impl Writer<'_> {
 
     fn crash_points(&mut self) {
         let mut kinds = self.kinds.clone();
-        kinds.retain(|kind| RandomStep::has_crash_points(&[*kind]));
+        kinds.retain(|kind| has_crash_points(&[*kind]));
         if kinds.is_empty() {
             return;
         }
-        let Promises {
-            needs_majority,
-            needs_peers,
-            ..
-        } = self.promises;
         let faults = self.random(&kinds, 5);
         // A node of a certain kind may need the others.
-        let needs_others = self.system.has_kinds || *needs_majority || *needs_peers;
+        let needs_others =
+            self.system.has_kinds || self.promises.needs_majority || self.promises.needs_peers;
         if self.system.nodes.len() > 1 && !needs_others {
             let name = "Crash points of a single node";
             self.scenario_on("Given a cluster of 1 node", CRASH_POINTS, name, &faults);
@@ -263,14 +234,11 @@ impl Writer<'_> {
             "When I inject random {} for {seconds} seconds{limit}",
             listed(kinds)
         );
-        let loses_writes = RandomStep::cuts_power(kinds) || RandomStep::fails_disks(kinds);
-        let mut faults = Faults::new(steps, loses_writes);
-        if kinds.contains(&FaultKind::DamagedFiles) {
-            faults
-                .preparations
-                .push("damaged nodes may refuse to start");
+        Faults {
+            loses_writes: cuts_power(kinds) || fails_disks(kinds),
+            damages_files: kinds.contains(&FaultKind::DamagedFiles),
+            steps,
         }
-        faults
     }
 
     /// A further line, if there are clients.
@@ -296,30 +264,19 @@ impl Writer<'_> {
         let mut given = Vec::new();
         if faults.loses_writes {
             // Few systems sync what their first start has written, and no promise is about that.
-            given.push("all earlier writes have reached the disks");
-            given.extend(
-                self.promises
-                    .strict_disks
-                    .then_some("the disks keep only what is synced"),
-            );
+            given.push("all earlier writes have reached the disks".to_owned());
+            if self.promises.strict_disks {
+                given.push("the disks keep only what is synced".to_owned());
+            }
         }
-        given.extend(&faults.preparations);
-        let mut given: Vec<String> = given.into_iter().map(str::to_owned).collect();
-        given.extend(
-            self.workload
-                .size
-                .iter()
-                .chain(&self.workload.steps)
-                .cloned(),
-        );
+        if faults.damages_files {
+            given.push("damaged nodes may refuse to start".to_owned());
+        }
+        given.extend(self.workload.size.clone());
+        given.extend_from_slice(&self.workload.steps);
         given.extend(self.workload.write.map(str::to_owned));
-        self.write(
-            tags,
-            name,
-            cluster,
-            &given,
-            &(faults.steps.clone() + &self.more_writes()),
-        );
+        let when = faults.steps.clone() + &self.more_writes();
+        self.write(tags, name, cluster, &given, &when);
     }
 
     fn write(&mut self, tags: &str, name: &str, cluster: &str, given: &[String], when: &str) {

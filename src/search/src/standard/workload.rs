@@ -64,20 +64,15 @@ impl Workload {
         let kib = promises.largest_value_kib.unwrap_or(LARGEST_VALUE_KIB);
         let has_large_values = has_keys && kib > 0;
         let clients = (2 * system.nodes.len()).max(3);
-        let mut steps = Vec::from_iter(match shared {
+        let work = match shared {
             "keys" if claim.is_none() => None,
-            "keys" => Some(format!("{clients} clients keep reading and writing 4 keys")),
-            "lists" => Some(format!(
-                "{clients} clients keep running transactions on 4 keys"
-            )),
-            "logs" => Some(format!(
-                "{clients} clients keep sending to and polling 2 logs"
-            )),
-            "queues" => Some(format!(
-                "{clients} clients keep enqueuing to and dequeuing from 2 queues"
-            )),
+            "keys" => Some("reading and writing 4 keys"),
+            "lists" => Some("running transactions on 4 keys"),
+            "logs" => Some("sending to and polling 2 logs"),
+            "queues" => Some("enqueuing to and dequeuing from 2 queues"),
             other => return Err(format!("there is no standard scenario for {other}")),
-        });
+        };
+        let mut steps = Vec::from_iter(work.map(|it| format!("{clients} clients keep {it}")));
         let writer = if promises.write_once {
             "I keep writing"
         } else {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{Args as _, Command, FromArgMatches as _};
 
 use super::*;
-use crate::table::Calls;
+use crate::table::{Calls, Trial};
 
 const KILLS: Actions = Actions {
     kills: true,
