@@ -6,8 +6,8 @@ use trellis_clock::Instant;
 use trellis_domain::NodeName;
 
 use crate::{
+    sampler::POLL_EVERY,
     timeline::{Timeline, Timelines},
-    watcher::POLL_EVERY,
 };
 
 /// A node counts as hanging when its response takes this much longer than twice the usual time.

@@ -25,7 +25,7 @@ pub(super) enum Confirmed {
 pub(super) struct Confirmation {
     wanted: Truth,
     /// When the latest answers first suggested it.
-    suggested: Option<Instant>,
+    pub(super) suggested: Option<Instant>,
 }
 
 impl Confirmation {
@@ -34,10 +34,6 @@ impl Confirmation {
             wanted,
             suggested: None,
         }
-    }
-
-    pub(super) fn suggested(&self) -> Option<Instant> {
-        self.suggested
     }
 
     /// Whether a result that was suggested by `time` still waits for its confirmation.

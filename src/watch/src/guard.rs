@@ -11,9 +11,9 @@ use crate::{
     claim::Claim,
     host::Task,
     invariant::Invariant,
-    sampler::Sampler,
+    sampler::{Feed, Sampler},
     timeline::{Timelines, UNMENTIONED_GAP_MAX},
-    watcher::{Following, SILENCE_MAX, Unmet},
+    watcher::{SILENCE_MAX, Unmet},
 };
 
 /// The number of checkpoints that can wait for the monitor; further callers wait for room.
@@ -39,7 +39,7 @@ impl Guard {
     pub(super) fn start(sampler: &Sampler, mut claim: Claim, silence_max: Duration) -> Self {
         let text = claim.to_string();
         let begun = Instant::now();
-        let feed = Following::new(sampler.subscribe(&mut claim));
+        let feed = sampler.subscribe(&mut claim);
         let (failed, failure) = watch::channel(None);
         let (checkpoints, requests) = mpsc::channel(CHECKPOINTS_MAX);
         let task = Task::spawn(&**sampler.host(), format!("checking {text}"), async move {
@@ -86,7 +86,7 @@ impl Guard {
 
     /// Lets it see the nodes before an action changes them. Its owner reports a breach.
     pub async fn look_before_action(&self, awaited: &Awaited) {
-        self.checkpoint(awaited.clone()).await;
+        ask(&self.0.checkpoints, awaited.clone()).await;
     }
 
     /// The outer error is a failure of the invariant; the inner one is a lack of evidence so far.
@@ -98,7 +98,7 @@ impl Guard {
                 .map_err(|it| self.stalled(it, failure.seen.clone()))?;
             return Err(failure);
         }
-        let Some(evidence) = self.checkpoint(Awaited::All).await else {
+        let Some(evidence) = ask(&self.0.checkpoints, Awaited::All).await else {
             return Err(self.failure().await);
         };
         // Only now, so that a breach after the stall is still found.
@@ -115,11 +115,6 @@ impl Guard {
             ),
             _ => evidence,
         }))
-    }
-
-    /// Waits for fresh answers. `None` if the monitor has failed.
-    async fn checkpoint(&self, awaited: Awaited) -> Option<Result<Evidence, Unmet>> {
-        ask(&self.0.checkpoints, awaited).await
     }
 
     fn stalled(&self, stalled: Stalled, seen: String) -> Unmet {
@@ -155,7 +150,7 @@ impl fmt::Display for Guard {
     }
 }
 
-/// The reply of the monitor, or `None` if it ends first.
+/// Waits for fresh answers. Returns the reply of the monitor, or `None` if it ends first.
 async fn ask(
     checkpoints: &mpsc::Sender<(Awaited, Reply)>,
     awaited: Awaited,
@@ -173,7 +168,7 @@ async fn ask(
 /// Runs until the invariant fails.
 async fn monitor(
     mut invariant: Invariant<'_>,
-    mut feed: Following,
+    mut feed: Feed,
     mut requests: mpsc::Receiver<(Awaited, Reply)>,
 ) -> Unmet {
     let mut checkpoints: Vec<(Instant, Awaited, Reply)> = Vec::new();
@@ -198,11 +193,8 @@ async fn monitor(
                 || may_leave_out && invariant.lacks_only_others(awaited, *time)
         });
         for (_, _, reply) in reached {
-            let evidence = invariant.evidence(now);
-            let _ =
-                reply.send(evidence.map_err(|why| {
-                    Unmet::of((VerdictKind::Inconclusive, why), &invariant.timelines)
-                }));
+            let unproven = |why| Unmet::of((VerdictKind::Inconclusive, why), &invariant.timelines);
+            let _ = reply.send(invariant.evidence(now).map_err(unproven));
         }
     }
 }

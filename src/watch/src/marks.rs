@@ -7,9 +7,10 @@ use trellis_clock::{Instant, sleep, timeout};
 use crate::{
     awaited::Awaited,
     claim::{Claim, Reported},
+    sampler::Feed,
     timeline::{Timeline, Timelines},
     view::ValuesView,
-    watcher::{Following, Watcher},
+    watcher::Watcher,
 };
 
 /// A number that stays the same for this long is at rest.
@@ -38,7 +39,7 @@ impl Mark {
         is_first: bool,
     ) -> Self {
         let begun = Instant::now();
-        let mut feed = Following::new(watcher.sampler.subscribe(&mut claim));
+        let mut feed = watcher.sampler.subscribe(&mut claim);
         let mut timelines = Timelines::new(&mut claim, begun);
         let mut view = look(&mut feed, &mut timelines, awaited, begun).await;
         let mut earlier = ValuesView::default();
@@ -51,19 +52,11 @@ impl Mark {
             let asked = Instant::now();
             feed.ask_again();
             // A node that is late now keeps its earlier response.
-            view = look(
-                &mut feed,
-                &mut timelines,
-                &Awaited::Nodes(Vec::new()),
-                asked,
-            )
-            .await;
+            let none = Awaited::Nodes(Vec::new());
+            view = look(&mut feed, &mut timelines, &none, asked).await;
             let value = |node, view| timelines.claim().value_of(node, view);
-            changes += usize::from(
-                view.nodes
-                    .keys()
-                    .any(|node| value(node, &view) != value(node, &earlier)),
-            );
+            let has_changed = |node| value(node, &view) != value(node, &earlier);
+            changes += usize::from(view.nodes.keys().any(has_changed));
             if changes != 1 {
                 break;
             }
@@ -88,7 +81,7 @@ impl Mark {
 
 /// Waits for the results of the requests since `asked`.
 async fn look(
-    feed: &mut Following,
+    feed: &mut Feed,
     timelines: &mut Timelines<'_>,
     awaited: &Awaited,
     asked: Instant,

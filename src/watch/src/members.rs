@@ -41,7 +41,7 @@ type Excuses = BTreeMap<NodeName, String>;
 pub(super) struct Membership {
     app: FileApp,
     inventory: SharedInventory,
-    host: Arc<dyn WatchHost>,
+    pub(super) host: Arc<dyn WatchHost>,
     cached: Mutex<Option<Cached>>,
 }
 

@@ -16,9 +16,11 @@ use trellis_domain::{KindName, NodeName};
 
 use crate::{
     claim::{Claim, Reported},
+    confirmation::{Confirmation, Confirmed},
     expectation::problem,
     host::{Task, WatchHost},
-    members::{Members, Membership},
+    members::{Members, Membership, Presence},
+    timeline::Timelines,
     view::{Reading, Sample, ValuesView},
 };
 
@@ -35,7 +37,6 @@ pub(crate) struct Sampler(Arc<Shared>);
 
 struct Shared {
     membership: Membership,
-    host: Arc<dyn WatchHost>,
     state: Mutex<State>,
     reported: Reported,
     commands: Arc<Semaphore>,
@@ -77,10 +78,9 @@ impl Subscriber {
 }
 
 impl Sampler {
-    pub(super) fn new(membership: Membership, host: Arc<dyn WatchHost>) -> Self {
+    pub(super) fn new(membership: Membership) -> Self {
         Self(Arc::new(Shared {
             membership,
-            host,
             state: Mutex::default(),
             reported: Reported::default(),
             commands: Arc::new(Semaphore::new(COMMANDS_MAX)),
@@ -88,7 +88,7 @@ impl Sampler {
     }
 
     pub(super) fn host(&self) -> &Arc<dyn WatchHost> {
-        &self.0.host
+        &self.0.membership.host
     }
 
     /// Begins to poll for `claim`, with a request to each of its nodes at once.
@@ -117,6 +117,7 @@ impl Sampler {
             id,
             begun,
             inbox,
+            members: None,
         }
     }
 
@@ -236,22 +237,65 @@ async fn poll(shared: Weak<Shared>, client: NodeClient, reading: Reading, ask_no
     }
 }
 
-/// The samples for one claim.
+/// Applies the samples for one claim to its timelines.
 pub(super) struct Feed {
     sampler: Sampler,
     id: u64,
     begun: Instant,
     inbox: mpsc::Receiver<Sample>,
+    /// The members that the timelines have.
+    members: Option<Arc<Members>>,
 }
 
 impl Feed {
-    /// The next sample that was requested after the feed began, and the members as they are now. There is no sample if none arrives within a polling interval.
+    /// Applies any change of the members, and the next sample that was requested after the feed began, if one arrives within a polling interval.
+    /// Returns the time up to which the timelines are complete.
     ///
     /// Cancel-safe.
-    pub(super) async fn next(&mut self) -> (Arc<Members>, Option<Sample>) {
+    pub(super) async fn advance(&mut self, timelines: &mut Timelines<'_>) -> Instant {
         let sample = timeout(POLL_EVERY, self.inbox.recv()).await.ok().flatten();
         let sample = sample.filter(|sample| sample.asked >= self.begun);
-        (self.sampler.members(), sample)
+        let members = self.sampler.members();
+        // Time that samples spend in the queue is no gap.
+        let queued = sample.as_ref().filter(|_| self.has_backlog());
+        let now = queued.map_or_else(Instant::now, |sample| sample.answered);
+        let known = self.members.replace(Arc::clone(&members));
+        if !known.is_some_and(|known| Arc::ptr_eq(&known, &members)) {
+            let claim = timelines.claim();
+            let other_kind = Presence::Absent("of another kind".to_owned());
+            let without_port = Presence::Absent("without that port".to_owned());
+            // If no node has the port, their errors show the mistake.
+            let has_target = members.0.values().any(|(client, _)| !claim.skips(client));
+            let members = members.0.iter().filter_map(|(name, (client, presence))| {
+                let presence = match client.node() {
+                    _ if has_target && claim.skips(client) => &without_port,
+                    node if claim.concerns_kind_of(node) => presence,
+                    _ if timelines.has(name) => &other_kind,
+                    _ => return None,
+                };
+                Some((name, client.node().incarnation, presence))
+            });
+            let members = members.collect::<Vec<_>>().into_iter();
+            timelines.set_members(members, now);
+        }
+        if let Some(sample) = sample {
+            timelines.record(sample);
+        }
+        now
+    }
+
+    /// Advances `confirmation`, and asks the nodes again if it needs that.
+    pub(super) fn confirms(
+        &self,
+        confirmation: &mut Confirmation,
+        timelines: &Timelines<'_>,
+        now: Instant,
+    ) -> bool {
+        let confirmed = confirmation.advance(timelines, now);
+        if confirmed == Confirmed::AskAgain {
+            self.ask_again();
+        }
+        confirmed == Confirmed::Yes
     }
 
     /// Whether samples are waiting.

@@ -17,18 +17,14 @@ use trellis_domain::{Evidence, VerdictKind};
 
 use crate::{
     claim::{Claim, Truth},
-    confirmation::{Confirmation, Confirmed},
+    confirmation::Confirmation,
     members::Membership,
-    sampler::Feed,
+    sampler::{Feed, POLL_EVERY, Sampler},
     timeline::Timelines,
     trace::Trace,
     view::{ANSWER_WITHIN, Problem, Reading, ValuesView},
 };
 pub use crate::{guard::Guard, host::WatchHost};
-pub(crate) use crate::{
-    members::{Members, Presence},
-    sampler::{POLL_EVERY, Sampler},
-};
 
 /// How long an invariant may be unknown by default, if no step or fault explains it.
 pub const SILENCE_MAX: Duration = Duration::from_secs(5);
@@ -59,13 +55,10 @@ impl Unmet {
 
     /// `words` precede the claim, after the reason why it is unknown, if it is.
     fn doubting(words: &str, timelines: &Timelines<'_>) -> Self {
-        let doubt = timelines.doubt().map(|doubt| format!("{doubt}; "));
+        let doubt = timelines.doubt();
         let kind = VerdictKind::of_unmet(doubt.is_none());
-        Self::with(
-            kind,
-            format!("{}{words}", doubt.unwrap_or_default()),
-            timelines,
-        )
+        let doubt = doubt.map_or_default(|it| format!("{it}; "));
+        Self::with(kind, doubt + words, timelines)
     }
 
     fn with(kind: VerdictKind, problem: String, timelines: &Timelines<'_>) -> Self {
@@ -104,9 +97,8 @@ pub struct Watcher {
 impl Watcher {
     /// Watches the nodes of `inventory`, which run `app`. `host` runs its tasks and knows the faults.
     pub fn new(app: FileApp, inventory: SharedInventory, host: Arc<dyn WatchHost>) -> Self {
-        let membership = Membership::new(app, inventory, Arc::clone(&host));
         Self {
-            sampler: Sampler::new(membership, host),
+            sampler: Sampler::new(Membership::new(app, inventory, host)),
         }
     }
 
@@ -140,7 +132,7 @@ impl Watcher {
     /// A claim that is false or unknown.
     pub async fn prove(&self, claim: &mut Claim) -> Result<Proof, Unmet> {
         let mut refutation = Confirmation::of(Truth::False);
-        let is_lost = |timelines: &Timelines<'_>, feed: &Following, now| {
+        let is_lost = |timelines: &Timelines<'_>, feed: &Feed, now| {
             if timelines.asked().any(|(_, node)| node.latest.is_none()) {
                 return false;
             }
@@ -149,14 +141,8 @@ impl Watcher {
         };
         let slowest = claim.readings().iter().map(|it| it.answer_within).max();
         let within = slowest.unwrap_or_default().max(ANSWER_WITHIN);
-        self.search(
-            claim,
-            within.saturating_mul(CHECK_REQUESTS),
-            "expected",
-            None,
-            is_lost,
-        )
-        .await
+        let within = within.saturating_mul(CHECK_REQUESTS);
+        self.search(claim, within, "expected", None, is_lost).await
     }
 
     /// Waits until fresh answers show the claim to be true.
@@ -181,10 +167,10 @@ impl Watcher {
         within: Duration,
         failure: &str,
         trace: Option<Trace>,
-        mut is_lost: impl FnMut(&Timelines<'_>, &Following, Instant) -> bool,
+        mut is_lost: impl FnMut(&Timelines<'_>, &Feed, Instant) -> bool,
     ) -> Result<Proof, Unmet> {
         let begun = Instant::now();
-        let mut feed = Following::new(self.sampler.subscribe(claim));
+        let mut feed = self.sampler.subscribe(claim);
         let mut timelines = Timelines::new(claim, begun);
         timelines.trace = trace;
         let mut proof = Confirmation::of(Truth::True);
@@ -206,13 +192,11 @@ impl Watcher {
             };
             let is_confirmed = feed.confirms(&mut proof, &timelines, now);
             // Only now, since the last answer may have refuted an earlier suggestion.
-            let seen = proof.suggested().unwrap_or(now);
+            let seen = proof.suggested.unwrap_or(now);
             if is_confirmed && let Ok(evidence) = timelines.evidence(now) {
                 if let Err(stalled) = Deadline::new(begun, within).check_at(seen) {
-                    return Err(Unmet::of(
-                        (VerdictKind::Environment, stalled.to_string()),
-                        &timelines,
-                    ));
+                    let problem = (VerdictKind::Environment, stalled.to_string());
+                    return Err(Unmet::of(problem, &timelines));
                 }
                 if let Some(trace) = timelines.trace.take() {
                     trace.discard();
@@ -234,78 +218,5 @@ impl Watcher {
     /// Checks a claim until the guard is dropped. It may be unknown for `silence_max`.
     pub fn guard(&self, claim: Claim, silence_max: Duration) -> Guard {
         Guard::start(&self.sampler, claim, silence_max)
-    }
-}
-
-/// Applies a feed to timelines.
-pub(crate) struct Following {
-    feed: Feed,
-    /// The members that the timelines have.
-    members: Option<Arc<Members>>,
-}
-
-impl Following {
-    pub(crate) fn new(feed: Feed) -> Self {
-        Self {
-            feed,
-            members: None,
-        }
-    }
-
-    /// Applies the next sample and any change of the members, and returns the time up to which the timelines are complete.
-    ///
-    /// Cancel-safe.
-    pub(crate) async fn advance(&mut self, timelines: &mut Timelines<'_>) -> Instant {
-        let (members, sample) = self.feed.next().await;
-        // Time that samples spend in the queue is no gap.
-        let queued = sample.as_ref().filter(|_| self.feed.has_backlog());
-        let now = queued.map_or_else(Instant::now, |sample| sample.answered);
-        let known = self.members.replace(Arc::clone(&members));
-        if !known.is_some_and(|known| Arc::ptr_eq(&known, &members)) {
-            let other_kind = Presence::Absent("of another kind".to_owned());
-            let without_port = Presence::Absent("without that port".to_owned());
-            // If no node has the port, their errors show the mistake.
-            let has_target = members
-                .0
-                .values()
-                .any(|(client, _)| !timelines.claim().skips(client));
-            let members = members.0.iter().filter_map(|(name, (client, presence))| {
-                let presence = match client.node() {
-                    _ if has_target && timelines.claim().skips(client) => &without_port,
-                    node if timelines.claim().concerns_kind_of(node) => presence,
-                    _ if timelines.has(name) => &other_kind,
-                    _ => return None,
-                };
-                Some((name, client.node().incarnation, presence))
-            });
-            let members = members.collect::<Vec<_>>().into_iter();
-            timelines.set_members(members, now);
-        }
-        if let Some(sample) = sample {
-            timelines.record(sample);
-        }
-        now
-    }
-
-    pub(crate) fn has_backlog(&self) -> bool {
-        self.feed.has_backlog()
-    }
-
-    pub(crate) fn ask_again(&self) {
-        self.feed.ask_again();
-    }
-
-    /// Advances `confirmation`, and asks the nodes again if it needs that.
-    fn confirms(
-        &self,
-        confirmation: &mut Confirmation,
-        timelines: &Timelines<'_>,
-        now: Instant,
-    ) -> bool {
-        let confirmed = confirmation.advance(timelines, now);
-        if confirmed == Confirmed::AskAgain {
-            self.ask_again();
-        }
-        confirmed == Confirmed::Yes
     }
 }
