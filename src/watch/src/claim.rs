@@ -23,7 +23,7 @@ pub(crate) use self::{
 use crate::{
     expectation::Expectation,
     quantifier::Quantifier,
-    view::{NodeAnswers, Reading, ValuesView},
+    view::{Reading, ValuesView},
 };
 
 /// A statement about the values of nodes. Comparisons over time keep state between polls.
@@ -106,12 +106,9 @@ impl Claim {
         conditions: Vec<Condition>,
         cluster: usize,
     ) -> Result<Self, String> {
-        let shown: Vec<String> = conditions.iter().map(ToString::to_string).collect();
-        let values = conditions
-            .iter()
-            .map(|condition| reading(file, &condition.value));
-        let readings = values.collect::<Result<_, _>>()?;
-        let text = format!("{nodes} to have {}", shown.join(" and "));
+        let readings = conditions.iter().map(|it| reading(file, &it.value));
+        let readings = readings.collect::<Result<_, _>>()?;
+        let text = format!("{nodes} to have {}", readable::joined(&conditions, " and "));
         let kind = Kind::Has(nodes, conditions);
         Ok(Self::new(text, kind, readings, cluster))
     }
@@ -273,15 +270,11 @@ impl Claim {
         let Kind::Role(_, template) = &self.kind else {
             return None;
         };
-        let mut nodes = view.nodes.iter();
-        let leader = nodes.find(|(name, node)| self.is_leader(template, name, node) == Some(true));
-        leader.map(|(name, _)| name.clone())
-    }
-
-    fn is_leader(&self, template: &str, name: &NodeName, node: &NodeAnswers) -> Option<bool> {
-        let found = self.reported.read(&self.readings[0], node).ok()?;
-        let condition = leader_condition(name.as_str(), template)?;
-        condition.test(found.as_ref()).ok()
+        view.nodes.iter().find_map(|(name, node)| {
+            let found = self.reported.read(&self.readings[0], node).ok()?;
+            let condition = leader_condition(name.as_str(), template)?;
+            condition.holds(found.as_ref()).then(|| name.clone())
+        })
     }
 
     /// The value that `node` has in `view`.

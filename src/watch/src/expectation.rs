@@ -223,16 +223,12 @@ impl Expectation {
     }
 
     fn test_filter(&self, response: &Response) -> Tested {
-        let Response {
-            client,
-            request,
-            answer,
-            ..
-        } = response;
+        let request = &response.request;
+        let answer = &response.answer;
         if !answer.is_success || request.expected != Some(answer.status) {
             return self.failed(response);
         }
-        if let Some(doubt) = client.misspelling_of_load(request) {
+        if let Some(doubt) = response.client.misspelling_of_load(request) {
             return unknown(doubt);
         }
         let seen = format!(
@@ -321,17 +317,9 @@ fn is_declared_error(response: &Response) -> bool {
 }
 
 /// Whether what was `found` in the body is data. The empty fields of an error may only be placeholders.
-fn counts(
-    condition: &Condition,
-    found: Option<&trellis_requests::json::Value>,
-    response: &Response,
-) -> bool {
-    let Response {
-        client,
-        request,
-        answer,
-        ..
-    } = response;
+fn counts(condition: &Condition, found: Option<&json::Value>, response: &Response) -> bool {
+    let Response { client, answer, .. } = response;
+    let request = &response.request;
     if condition.value.filter().is_some() || request.has_filter() {
         return true;
     }

@@ -90,11 +90,9 @@ impl<'c> Invariant<'c> {
         let evidence = self.timelines.evidence_with_gaps(now).ok();
         let is_proven = self.monitor.was_true() || self.timelines.latest() == Truth::True;
         let evidence = evidence.filter(|_| is_proven).ok_or_else(|| {
-            let doubt = self.timelines.doubt().map(|it| format!(": {it}"));
-            format!(
-                "the invariant was never seen to be true{}",
-                doubt.unwrap_or_default()
-            )
+            let doubt = self.timelines.doubt();
+            let doubt = doubt.map_or_default(|it| format!(": {it}"));
+            format!("the invariant was never seen to be true{doubt}")
         })?;
         let mut needed = self.failed.difference(&self.covered);
         match needed.find(|node| !self.timelines.has_sample_of(node)) {

@@ -111,18 +111,12 @@ impl FromStr for Quantifier {
             "every node" => Self::Every,
             "no node" => Self::No,
             "a majority of the nodes" => Self::Majority,
+            _ if let Some(rest) = text.strip_prefix("exactly ") => Self::Exactly(number(rest)?),
+            _ if let Some(rest) = text.strip_prefix("at least ") => Self::AtLeast(number(rest)?),
+            _ if let Some(rest) = text.strip_prefix("at most ") => Self::AtMost(number(rest)?),
             _ => {
-                if let Some(rest) = text.strip_prefix("exactly ") {
-                    Self::Exactly(number(rest)?)
-                } else if let Some(rest) = text.strip_prefix("at least ") {
-                    Self::AtLeast(number(rest)?)
-                } else if let Some(rest) = text.strip_prefix("at most ") {
-                    Self::AtMost(number(rest)?)
-                } else {
-                    let name = text.trim_prefix("node ");
-                    let name = name.trim_matches('"').parse();
-                    Self::Node(name.map_err(|error| format!("{error}"))?)
-                }
+                let name = text.trim_prefix("node ").trim_matches('"').parse();
+                Self::Node(name.map_err(|error| format!("{error}"))?)
             }
         })
     }

@@ -152,18 +152,16 @@ impl<'c> Timelines<'c> {
         let Some(expectation) = reading.and_then(|it| it.expectation.as_ref()) else {
             return false;
         };
-        let mut findings = self
-            .asked()
-            .map(|(name, node)| (name, node.latest.as_ref().map(|it| &it.finding)));
+        let is_final = |(name, node): (&NodeName, &Timeline)| match node.finding() {
+            Some(Finding::Yes) => true,
+            Some(Finding::Silent) => expectation.has_overflowed(name),
+            _ => false,
+        };
         self.latest() == Truth::Unknown(Reason::UnknownNodes)
             && self
                 .asked()
                 .any(|(name, _)| expectation.has_overflowed(name))
-            && findings.all(|(name, finding)| match finding {
-                Some(Finding::Yes) => true,
-                Some(Finding::Silent) => expectation.has_overflowed(name),
-                _ => false,
-            })
+            && self.asked().all(is_final)
     }
 
     /// Whether every node has answered, or failed to answer, a request that was sent at `time` or later.
@@ -202,22 +200,14 @@ impl<'c> Timelines<'c> {
     /// Overviews show only the first line of a failure. For a claim about responses, that line has the first node that fails it.
     fn describe_answers(&self) -> String {
         let readings = self.claim.readings();
-        let mut view = self.view();
+        let view = self.view();
         if !self.claim.is_about_responses() || view.nodes.is_empty() {
             return view.describe(readings);
         }
-        let mut passing = view.clone();
-        passing.nodes.retain(|name, _| {
-            self.nodes[name]
-                .latest
-                .as_ref()
-                .is_some_and(|it| it.finding == Finding::Yes)
-        });
-        view.nodes
-            .retain(|name, _| !passing.nodes.contains_key(name));
-        let groups = [view, passing]
-            .into_iter()
-            .filter(|it| !it.nodes.is_empty());
+        let passes = |(name, _): &(NodeName, _)| self.nodes[name].finding() == Some(&Finding::Yes);
+        let (passing, failing) = view.nodes.into_iter().partition(passes);
+        let groups = [failing, passing].map(|nodes| ValuesView { nodes });
+        let groups = groups.iter().filter(|it| !it.nodes.is_empty());
         let text: String = groups.map(|it| it.describe(readings)).collect();
         text.trim_start().to_owned()
     }
@@ -245,7 +235,7 @@ impl<'c> Timelines<'c> {
     /// The first value that cannot be compared, among the nodes that `counts` accepts.
     pub(super) fn incomparable(&self, counts: impl Fn(&Timeline) -> bool) -> Option<String> {
         let mut nodes = self.asked().filter(|(_, node)| counts(node));
-        nodes.find_map(|(name, node)| match &node.latest.as_ref()?.finding {
+        nodes.find_map(|(name, node)| match node.finding()? {
             Finding::Incomparable(why) => Some(format!("on {name} {why}")),
             Finding::Unmarked => Some(format!("cannot tell how far the value has risen on {name}")),
             _ => None,
@@ -255,8 +245,7 @@ impl<'c> Timelines<'c> {
     /// The names of the nodes that `accepts`.
     pub(super) fn names(&self, accepts: impl Fn(&Timeline) -> bool) -> String {
         let nodes = self.asked().filter(|(_, node)| accepts(node));
-        let names: Vec<&str> = nodes.map(|(name, _)| name.as_str()).collect();
-        names.join(", ")
+        readable::joined(nodes.map(|(name, _)| name.as_str()), ", ")
     }
 
     /// The evidence for a claim about one moment: it names the nodes that had no usable answer then.
@@ -318,6 +307,10 @@ impl Timeline {
     /// Whether it has answered, or failed to answer, a request that was sent at `time` or later.
     pub(super) fn was_asked_since(&self, time: Instant) -> bool {
         self.latest.as_ref().is_some_and(|it| it.asked >= time)
+    }
+
+    fn finding(&self) -> Option<&Finding> {
+        self.latest.as_ref().map(|it| &it.finding)
     }
 
     fn is_asked(&self) -> bool {

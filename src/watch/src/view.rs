@@ -123,10 +123,19 @@ impl Reading {
         text.unwrap_or_else(|| format!("status {}", answer.status))
     }
 
-    fn cannot_read(&self, answer: &Answer) -> bool {
-        self.value
-            .as_ref()
-            .is_some_and(|it| cannot_have(answer, it))
+    /// Its value in `answer`, for messages.
+    fn shown(&self, answer: &Answer) -> String {
+        let Some(value) = &self.value else {
+            return answer.to_string();
+        };
+        match value.find(&answer.value) {
+            Some(found) if answer.is_success || is_shown(value, answer) => {
+                json::shown_up_to(&found, SHOWN_CHARS_MAX)
+            }
+            _ if !answer.is_success => format!("unknown in the failed answer {answer}"),
+            _ if cannot_have(answer, value) => format!("not readable in the answer {answer}"),
+            _ => "missing".to_owned(),
+        }
     }
 }
 
@@ -176,39 +185,16 @@ impl NodeAnswers {
         let Some(result) = self.answers.get(&reading.key) else {
             return format!("no answer yet for {label}");
         };
+        let error = result.error.as_ref().map(|(_, text)| text);
         if reading.is_tested()
             && let Some((tested, at)) = &result.answer
         {
-            let error = result
-                .error
-                .as_ref()
-                .map(|(_, text)| format!("{text}; before that, "));
-            return format!(
-                "{}{} ({:.1} s ago)",
-                error.unwrap_or_default(),
-                tested.text,
-                at.elapsed().as_secs_f64()
-            );
+            let error = error.map_or_default(|text| format!("{text}; before that, "));
+            let age = at.elapsed().as_secs_f64();
+            return format!("{error}{} ({age:.1} s ago)", tested.text);
         }
         let before = result.answer.as_ref().map(|(answer, at)| {
-            let value = reading
-                .value
-                .as_ref()
-                .map(|value| value.find(&answer.value));
-            let counts = answer.is_success
-                || reading
-                    .value
-                    .as_ref()
-                    .is_some_and(|it| is_shown(it, answer));
-            let description = match value {
-                Some(Some(value)) if counts => json::shown_up_to(&value, SHOWN_CHARS_MAX),
-                Some(None) if answer.is_success && reading.cannot_read(answer) => {
-                    format!("not readable in the answer {answer}")
-                }
-                Some(None) if answer.is_success => "missing".to_owned(),
-                Some(_) => format!("unknown in the failed answer {answer}"),
-                None => answer.to_string(),
-            };
+            let description = reading.shown(answer);
             // The advice must not be cut off with a long body.
             let description = match description.strip_suffix(answer.advice()) {
                 Some(rest) => shortened(rest, SHOWN_CHARS_MAX) + answer.advice(),
@@ -216,7 +202,7 @@ impl NodeAnswers {
             };
             (description, at.elapsed().as_secs_f64())
         });
-        match (result.error.as_ref().map(|(_, text)| text), before) {
+        match (error, before) {
             (None, Some((value, age))) => format!("{label} is {value} ({age:.1} s ago)"),
             (Some(error), Some((value, age))) => {
                 format!("{error}; {label} was {value} {age:.1} s ago")

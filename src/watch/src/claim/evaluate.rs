@@ -217,16 +217,14 @@ impl Claim {
             return true;
         };
         let finding = |node| {
-            all(conditions
-                .iter()
-                .zip(&self.readings)
-                .map(|(condition, reading)| {
-                    if self.reported.has(reading) {
-                        self.test(condition, reading, node)
-                    } else {
-                        Finding::Silent
-                    }
-                }))
+            let pairs = conditions.iter().zip(&self.readings);
+            all(pairs.map(|(condition, reading)| {
+                if self.reported.has(reading) {
+                    self.test(condition, reading, node)
+                } else {
+                    Finding::Silent
+                }
+            }))
         };
         let findings: Vec<_> = view.nodes.values().map(finding).collect();
         self.judge(&findings.iter().collect::<Vec<_>>()) != Truth::False

@@ -22,11 +22,8 @@ impl Reported {
         reading: &Reading,
         node: &NodeAnswers,
     ) -> Result<Option<Value>, NoAnswer> {
-        let (value, answer) = reading
-            .value
-            .as_ref()
-            .zip(node.answer(reading))
-            .ok_or(NoAnswer)?;
+        let value = reading.value.as_ref().ok_or(NoAnswer)?;
+        let answer = node.answer(reading).ok_or(NoAnswer)?;
         let found = self.reader.read(&reading.key, value, answer)?;
         if found.is_some() {
             self.add(reading);

@@ -167,14 +167,12 @@ impl Rises {
             ),
             Start::Unknown => format!("{from}, its first number; it gave none before the action"),
         };
-        Some(if rise.lost == BigDecimal::default() {
-            format!("counted from {origin}")
-        } else {
-            format!(
-                "counted from {origin}; it had risen by {} before a restart reset it",
-                rise.lost
-            )
-        })
+        let mut text = format!("counted from {origin}");
+        let lost = &rise.lost;
+        if *lost != BigDecimal::default() {
+            text = format!("{text}; it had risen by {lost} before a restart reset it");
+        }
+        Some(text)
     }
 }
 

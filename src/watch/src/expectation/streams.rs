@@ -26,14 +26,10 @@ impl Followed {
         reading: &Reading,
         reuse: Reuse,
     ) -> Result<Self, Problem> {
-        let Reading {
-            request,
-            variables,
-            answer_within,
-            ..
-        } = reading;
-        let (call, ending) =
-            Call::following(client, request, variables, *answer_within, reuse).map_err(problem)?;
+        let within = reading.answer_within;
+        let following =
+            Call::following(client, &reading.request, &reading.variables, within, reuse);
+        let (call, ending) = following.map_err(problem)?;
         Ok(Self {
             call,
             ending,
@@ -63,11 +59,10 @@ impl Expectation {
     /// How a stream has ended, if one has done so without meeting it.
     pub fn end_of_stream(&self) -> Option<String> {
         let settled = self.settled.lock();
-        let mut ends = settled
-            .iter()
-            .filter_map(|(node, it)| Some((node, it.as_ref().err()?)));
-        ends.next()
-            .map(|(node, (_, text))| format!("{node}: {text}"))
+        settled.iter().find_map(|(node, outcome)| {
+            let (_, text) = outcome.as_ref().err()?;
+            Some(format!("{node}: {text}"))
+        })
     }
 
     /// Whether the stream of `node` has ended for good without meeting it.
