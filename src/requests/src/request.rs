@@ -26,6 +26,7 @@ use std::{
     time::Duration,
 };
 
+use reqwest::Method;
 use trellis_domain::KindName;
 
 use crate::{
@@ -123,7 +124,7 @@ pub enum RequestKind {
     /// A request to a port of the node.
     Http {
         /// Such as `GET`.
-        method: reqwest::Method,
+        method: Method,
         /// The name of the port.
         port: String,
         /// With its query.
@@ -162,60 +163,47 @@ impl Request {
                 "{call:?} is neither a request such as `GET /health`, `GET admin:/health`, `rpc METHOD`, `ws /feed` or `grpc SERVICE/METHOD` nor a command such as `run check --now`"
             )
         };
-        if first == "rpc" {
-            let (port, path, call) = rpc::Call::parse(rest)?;
-            let kind = RequestKind::Http {
-                method: reqwest::Method::POST,
-                port: data::fill_text(port),
-                path: path.to_owned(),
-                headers: BTreeMap::new(),
-                body: Some(call.body()),
-            };
-            return Ok(Self {
-                escapes: true,
-                rpc: Some(call),
-                ..Self::new(kind, filter, text.trim())
-            });
-        }
-        let kind = if first == "run" && !rest.is_empty() {
-            data::escape::check_operators(rest)?;
-            RequestKind::Command(rest.to_owned())
-        } else if first == "driver" {
-            if rest.is_empty()
-                || !rest
-                    .chars()
-                    .all(|c| c.is_alphanumeric() || "_-".contains(c))
-            {
-                return Err(format!(
-                    "{call:?} does not name one value; expected a word, as in `driver status`"
-                ));
+        let http = |method, port, path: &str, body| RequestKind::Http {
+            method,
+            port: data::fill_text(port),
+            path: path.to_owned(),
+            headers: BTreeMap::new(),
+            body,
+        };
+        let mut rpc = None;
+        let kind = match first {
+            "rpc" => {
+                let (port, path, call) = rpc::Call::parse(rest)?;
+                http(Method::POST, port, path, Some(rpc.insert(call).body()))
             }
-            RequestKind::Driver(rest.to_owned())
-        } else if first == "grpc" {
-            let (port, path) = grpc::parse(rest)?;
-            RequestKind::Http {
-                method: reqwest::Method::POST,
-                port: data::fill_text(port),
-                path,
-                headers: BTreeMap::new(),
-                body: None,
+            "run" if !rest.is_empty() => {
+                data::escape::check_operators(rest)?;
+                RequestKind::Command(rest.to_owned())
             }
-        } else if first == "ws" || METHODS.contains(&first) {
-            let (port, path) = rest.split_at(path_start(rest).ok_or_else(invalid)?);
-            let port = match port.strip_suffix(':') {
-                Some(port) if !port.is_empty() => port,
-                None if port.is_empty() => HTTP,
-                _ => return Err(invalid()),
-            };
-            RequestKind::Http {
-                method: first.replace("ws", "GET").parse().map_err(|_| invalid())?,
-                port: data::fill_text(port),
-                path: path.to_owned(),
-                headers: BTreeMap::new(),
-                body: None,
+            "driver" => {
+                let is_letter = |c: char| c.is_alphanumeric() || "_-".contains(c);
+                if rest.is_empty() || !rest.chars().all(is_letter) {
+                    return Err(format!(
+                        "{call:?} does not name one value; expected a word, as in `driver status`"
+                    ));
+                }
+                RequestKind::Driver(rest.to_owned())
             }
-        } else {
-            return Err(invalid());
+            "grpc" => {
+                let (port, path) = grpc::parse(rest)?;
+                http(Method::POST, port, &path, None)
+            }
+            _ if first == "ws" || METHODS.contains(&first) => {
+                let (port, path) = rest.split_at(path_start(rest).ok_or_else(invalid)?);
+                let port = match port.strip_suffix(':') {
+                    Some(port) if !port.is_empty() => port,
+                    None if port.is_empty() => HTTP,
+                    _ => return Err(invalid()),
+                };
+                let method = first.replace("ws", "GET").parse().map_err(|_| invalid())?;
+                http(method, port, path, None)
+            }
+            _ => return Err(invalid()),
         };
         let protocol = match first {
             "ws" => Protocol::Socket,
@@ -224,6 +212,8 @@ impl Request {
         };
         Ok(Self {
             protocol,
+            escapes: rpc.is_some(),
+            rpc,
             ..Self::new(kind, filter, text.trim())
         })
     }
@@ -344,12 +334,8 @@ impl Request {
 
     /// A command, with its arguments. Only its exit code says whether it has succeeded.
     pub fn command(text: &str) -> Self {
-        Self::new(
-            RequestKind::Command(text.to_owned()),
-            None,
-            &format!("run {text}"),
-        )
-        .expecting(0)
+        let kind = RequestKind::Command(text.to_owned());
+        Self::new(kind, None, &format!("run {text}")).expecting(0)
     }
 
     /// The same request with a body, which is the standard input of a command, and the parameters of `rpc`.
@@ -493,7 +479,7 @@ impl Request {
             &self.input,
             self.stream.as_ref().map(|it| &it.message),
             // Its text abridges long values.
-            self.filter.as_ref().map(|it| it.code().as_str()),
+            self.filter.as_ref().map(|it| &it.code().text),
         );
         let variants = self.variants.iter().flat_map(|it| &it.by_kind);
         let variants: Vec<_> = variants.map(|(kind, it)| (kind, it.key())).collect();

@@ -28,9 +28,7 @@ impl Request {
     #[doc(hidden)]
     pub fn recalled(&self) -> BTreeSet<String> {
         let filters = self.forms().filter_map(|it| it.filter.as_ref());
-        let filters: Vec<Text> = filters
-            .map(|filter| filter.code().as_str().into())
-            .collect();
+        let filters: Vec<Text> = filters.map(|it| Text::from(&it.code().text)).collect();
         let tags = filters.iter().flat_map(Text::tags);
         let in_filters = tags.flat_map(|tag| tag.names.clone());
         let templates = self.forms().flat_map(Self::templates);
@@ -74,12 +72,10 @@ impl Request {
     #[must_use]
     pub fn with_media_type(self, media_type: &str) -> Self {
         self.changed(|it| {
-            let RequestKind::Http { headers, .. } = &mut it.kind else {
-                return;
-            };
-            if !headers
-                .keys()
-                .any(|name| name.eq_ignore_ascii_case(CONTENT_TYPE))
+            if let RequestKind::Http { headers, .. } = &mut it.kind
+                && !headers
+                    .keys()
+                    .any(|it| it.eq_ignore_ascii_case(CONTENT_TYPE))
             {
                 headers.insert(CONTENT_TYPE.to_owned(), media_type.to_owned());
             }
@@ -102,8 +98,8 @@ impl Request {
                 Ok(filled) => *text = filled.template(),
                 Err(problem) => result = Err(problem),
             });
-            if let Some(filter) = form.filter.take_if(|it| it.code().as_str().contains("{{")) {
-                let code = insert(filter.code().as_str(), false)?;
+            if let Some(filter) = form.filter.take_if(|it| it.code().text.contains("{{")) {
+                let code = insert(&filter.code().text, false)?;
                 form.filter = Some(Arc::new(Filter::of(Code::of(&code))?));
             }
             let text = insert(&form.text, true)?;
@@ -124,11 +120,11 @@ impl Request {
             return Ok(self);
         };
         self.try_changed(|it| {
-            let both = it
-                .filter
-                .as_ref()
-                .map(|first| first.code().followed_by(code));
-            it.filter = Some(Arc::new(Filter::of(both.unwrap_or_else(|| code.clone()))?));
+            let both = match &it.filter {
+                Some(first) => first.code().followed_by(code),
+                None => code.clone(),
+            };
+            it.filter = Some(Arc::new(Filter::of(both)?));
             it.text = format!("{} | {code}", it.text);
             Ok(())
         })

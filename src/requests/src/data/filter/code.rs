@@ -21,6 +21,7 @@ pub(crate) type Bindings = BTreeMap<String, String>;
 /// A jq program. The parser of jq recurses for each item of a list, so long values are bound to variables.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Code {
+    /// The program as it runs, with variables for its long values.
     pub(crate) text: String,
     pub(super) bindings: Arc<Bindings>,
     shown: String,
@@ -77,11 +78,6 @@ impl Code {
     pub fn with_bound_values(&self) -> String {
         let values = self.bindings.values();
         values.fold(self.text.clone(), |all, json| all + "\n" + json)
-    }
-
-    /// The program as it runs, with variables for its long values.
-    pub(crate) fn as_str(&self) -> &str {
-        &self.text
     }
 }
 
