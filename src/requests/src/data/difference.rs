@@ -27,16 +27,16 @@ fn difference_at(
         "" => "the answer".to_owned(),
         _ => format!("{} of the answer", readable::text(pointer)),
     };
-    if let (Some(Value::Object(expected)), Some(Value::Object(found))) = (expected, found) {
-        let unexpected = found
-            .keys()
-            .filter(|key| others == OtherFields::Refused && !expected.contains_key(*key));
-        return expected.keys().chain(unexpected).find_map(|key| {
-            let pointer = format!("{pointer}/{}", key.replace('~', "~0").replace('/', "~1"));
-            difference_at(&pointer, expected.get(key), found.get(key), others)
-        });
-    }
     match (expected, found) {
+        (Some(Value::Object(expected)), Some(Value::Object(found))) => {
+            let is_refused =
+                |key: &&String| others == OtherFields::Refused && !expected.contains_key(*key);
+            let mut keys = expected.keys().chain(found.keys().filter(is_refused));
+            keys.find_map(|key| {
+                let pointer = format!("{pointer}/{}", key.replace('~', "~0").replace('/', "~1"));
+                difference_at(&pointer, expected.get(key), found.get(key), others)
+            })
+        }
         (Some(Value::Array(expected)), Some(Value::Array(found))) => {
             if expected.len() != found.len() {
                 return Some(format!(
@@ -47,12 +47,8 @@ fn difference_at(
                 ));
             }
             (0..expected.len()).find_map(|index| {
-                difference_at(
-                    &format!("{pointer}/{index}"),
-                    expected.get(index),
-                    found.get(index),
-                    others,
-                )
+                let pointer = format!("{pointer}/{index}");
+                difference_at(&pointer, expected.get(index), found.get(index), others)
             })
         }
         (Some(expected), Some(found)) if is_same(expected, found) => None,

@@ -88,9 +88,10 @@ impl Filled {
 
     /// As JSON or jq, with the result of `write` for each value outside a string.
     pub(crate) fn json_with(&self, mut write: impl FnMut(&Inserted) -> String) -> String {
-        let mut quotes = Quotes::default();
+        let mut is_in_string = false;
         self.written(|before, value| {
-            if quotes.are_open_after(before) {
+            is_in_string ^= ends_in_json_string(before);
+            if is_in_string {
                 inside_json_string(&value.text)
             } else if !value.is_string()
                 && before.ends_with(|c: char| c == '.' || c.is_ascii_digit())
@@ -288,33 +289,23 @@ impl Inserted {
     }
 }
 
+/// Whether `text` has an odd number of unescaped quotes.
 pub(crate) fn ends_in_json_string(text: &str) -> bool {
-    Quotes::default().are_open_after(text)
+    let mut is_open = false;
+    let mut bytes = text.bytes();
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'"' => is_open = !is_open,
+            b'\\' => drop(bytes.next()),
+            _ => {}
+        }
+    }
+    is_open
 }
 
 pub(crate) fn inside_json_string(text: &str) -> String {
     let quoted = Value::from(text).to_string();
     quoted[1..quoted.len() - 1].to_owned()
-}
-
-/// Follows the strings of a JSON text.
-#[derive(Default)]
-struct Quotes {
-    are_open: bool,
-}
-
-impl Quotes {
-    fn are_open_after(&mut self, text: &str) -> bool {
-        let mut bytes = text.bytes();
-        while let Some(byte) = bytes.next() {
-            match byte {
-                b'"' => self.are_open = !self.are_open,
-                b'\\' => drop(bytes.next()),
-                _ => {}
-            }
-        }
-        self.are_open
-    }
 }
 
 #[cfg(test)]

@@ -111,10 +111,8 @@ pub fn variables_in(text: &str) -> Result<Vec<String>, minijinja::Error> {
         Ok(ENGINE.template_from_str(text)?.undeclared_variables(true))
     })?;
     let globals: Vec<&str> = ENGINE.globals().map(|(name, _)| name).collect();
-    let mut names: Vec<String> = names
-        .into_iter()
-        .filter(|name| !globals.contains(&name.as_str()) || changing::is_variable(name, text))
-        .collect();
+    let mut names = Vec::from_iter(names);
+    names.retain(|name| !globals.contains(&name.as_str()) || changing::is_variable(name, text));
     names.sort();
     Ok(names)
 }
@@ -134,11 +132,8 @@ pub fn check_functions(text: &str) -> Result<(), String> {
             .filter_map(|it| it.split("}}").next())
             .any(|tag| call.as_ref().is_ok_and(|it| it.is_match(tag)))
     };
-    match variables_in(&text)
-        .unwrap_or_default()
-        .into_iter()
-        .find(|it| !it.contains('.') && is_called(it))
-    {
+    let names = variables_in(&text).unwrap_or_default();
+    match names.iter().find(|it| !it.contains('.') && is_called(it)) {
         Some(name) => Err(format!(
             "unknown function `{name}`; for a value that differs in each request, write {{{{ {SEQUENCE} }}}}, {{{{ uuid() }}}}, {{{{ now() }}}} or {{{{ unix_time() }}}}"
         )),

@@ -47,18 +47,13 @@ fn has_in_string(json: &Value, part: &str) -> bool {
 
 /// The fields of a text whose lines are like `role:master`. The value of a repeated one is unknown.
 pub fn fields_of(value: &Value) -> Option<Value> {
-    let Table {
-        mut fields,
-        repeated,
-    } = table_of(value.as_str()?).ok()??;
-    if let Value::Object(fields) = &mut fields {
-        fields.extend(
-            repeated
-                .into_iter()
-                .map(|name| (name.to_owned(), Value::Missing)),
-        );
+    let mut table = table_of(value.as_str()?).ok()??;
+    if let Value::Object(fields) = &mut table.fields {
+        for name in table.repeated {
+            fields.insert(name.to_owned(), Value::Missing);
+        }
     }
-    Some(fields)
+    Some(table.fields)
 }
 
 /// Nodes may print the same fields in different orders, so such lines are compared as a table.
@@ -119,7 +114,7 @@ pub(crate) fn table_of(text: &str) -> Result<Option<Table<'_>>, String> {
         }
         _ => format!("{}:{value}", Value::from(*key)),
     });
-    let fields = json::parse_json(&format!("{{{}}}", values.collect::<Vec<_>>().join(",")))?;
+    let fields = json::parse_json(&format!("{{{}}}", readable::joined(values, ",")))?;
     Ok(Some(Table { fields, repeated }))
 }
 

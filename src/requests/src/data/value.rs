@@ -1,6 +1,6 @@
 //! References to a part of an answer, and comparisons of JSON values.
 
-use std::{collections::BTreeMap, fmt, str::FromStr};
+use std::{collections::BTreeMap, fmt, iter::zip, str::FromStr};
 
 use bigdecimal::BigDecimal;
 
@@ -126,8 +126,7 @@ impl ValueRef {
     /// Finds the value in an answer: JSON, lines such as `role:master`, or the text of metrics.
     pub fn find(&self, answer: &Value) -> Option<Value> {
         match self {
-            Self::Watched { .. } => {
-                let pointer = self.pointer()?;
+            Self::Watched { pointer, .. } => {
                 let whole = (pointer == "/").then_some(answer);
                 let Some(found) = answer.pointer(pointer).or(whole) else {
                     return fields_of(answer)?.pointer(pointer).cloned();
@@ -191,14 +190,11 @@ impl fmt::Display for ValueRef {
             }
             Self::Metric { name, labels } => {
                 write!(f, "metric {name}")?;
-                let labels: Vec<String> = labels
-                    .iter()
-                    .map(|(name, value)| format!("{name}={value:?}"))
-                    .collect();
                 if labels.is_empty() {
                     return Ok(());
                 }
-                write!(f, "{{{}}}", labels.join(","))
+                let labels = labels.iter().map(|(name, it)| format!("{name}={it:?}"));
+                write!(f, "{{{}}}", readable::joined(labels, ","))
             }
         }
     }
@@ -281,11 +277,7 @@ pub fn is_same(one: &Value, other: &Value) -> bool {
         }
         (Value::Missing, _) => false,
         (Value::Array(one), Value::Array(other)) => {
-            one.len() == other.len()
-                && one
-                    .iter()
-                    .zip(other)
-                    .all(|(one, other)| is_same(one, other))
+            one.len() == other.len() && zip(one, other).all(|(one, other)| is_same(one, other))
         }
         (Value::Object(one), Value::Object(other)) => {
             let has = |(key, value)| other.get(key).is_some_and(|found| is_same(value, found));

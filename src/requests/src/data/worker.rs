@@ -19,7 +19,7 @@ use std::{
     time::Duration,
 };
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 
@@ -69,7 +69,7 @@ pub(crate) fn run(job: &Job, input: &str, within: Duration) -> Result<String, St
     let mut worker = worker.map_err(|error| format!("cannot start a process for it: {error}"))?;
     match worker.exchange(job, input, within) {
         Ok(result) => {
-            let mut idle = idle();
+            let mut idle = IDLE.lock();
             if idle.len() < IDLE_MAX {
                 idle.push(worker);
             }
@@ -109,12 +109,8 @@ fn on_stack<T: Send>(bytes: usize, work: impl FnOnce() -> T + Send) -> Result<T,
     })
 }
 
-fn idle() -> MutexGuard<'static, Vec<Worker>> {
-    IDLE.lock()
-}
-
 fn idle_worker() -> Option<Worker> {
-    let mut idle = idle();
+    let mut idle = IDLE.lock();
     idle.retain_mut(|worker| matches!(worker.child.try_wait(), Ok(None)));
     idle.pop()
 }

@@ -256,19 +256,17 @@ impl Received {
 
     /// Parses or filters the text. An error status is an answer even if that fails.
     pub async fn read(self, request: &Request, within: Duration) -> Result<Answer, RequestError> {
-        match self.value(request, within).await {
-            Ok(value) => Ok(Answer {
-                value,
-                ..self.answer
-            }),
-            Err(error) if self.answer.is_success => Err(error),
-            Err(_) => Ok(Answer {
-                value: json::parse_json(self.body())
-                    .or_else(|_| self.value_of_text())
-                    .unwrap_or_else(|_| self.body().into()),
-                ..self.answer
-            }),
-        }
+        let value = match self.value(request, within).await {
+            Ok(value) => value,
+            Err(error) if self.answer.is_success => return Err(error),
+            Err(_) => json::parse_json(self.body())
+                .or_else(|_| self.value_of_text())
+                .unwrap_or_else(|_| self.body().into()),
+        };
+        Ok(Answer {
+            value,
+            ..self.answer
+        })
     }
 
     /// The parsed text, or the result of the filter of `request`.

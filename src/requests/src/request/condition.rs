@@ -44,7 +44,8 @@ enum Test {
 const OPERATORS: &str = "=, !=, <, <=, >, >=, containing, matching";
 
 /// A value that a condition can neither accept nor reject.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("the value is {found}, and the comparison needs {expected}")]
 pub struct Incomparable {
     found: &'static str,
     expected: &'static str,
@@ -55,16 +56,6 @@ impl Incomparable {
     pub fn new(found: &Value, expected: &'static str) -> Self {
         let found = kind(found);
         Self { found, expected }
-    }
-}
-
-impl fmt::Display for Incomparable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { found, expected } = self;
-        write!(
-            f,
-            "the value is {found}, and the comparison needs {expected}"
-        )
     }
 }
 

@@ -78,20 +78,15 @@ impl Guess {
         if let Some(usual) = usual.filter(|it| it.sign.is_none() || sign.is_some()) {
             usual.had_error = had_error;
         } else {
-            let fields = Fields::of(body)
-                .names()
-                .filter(|it| is_data(it))
-                .map(str::to_owned)
-                .collect();
+            let fields = Fields::of(body);
+            let data = fields.names().filter(|it| is_data(it));
+            let usual = Usual {
+                sign,
+                fields: data.map(str::to_owned).collect(),
+                had_error,
+            };
             let kinds = self.usual.entry(request.to_owned()).or_default();
-            kinds.insert(
-                kind,
-                Usual {
-                    sign,
-                    fields,
-                    had_error,
-                },
-            );
+            kinds.insert(kind, usual);
         }
         false
     }

@@ -167,16 +167,11 @@ pub(super) fn compile(
         .chain(super::bytes::functions());
     let arena = Arena::default();
     let invalid = || format!("{code:?} is not a jq filter");
+    let has_tag = code.contains("{{");
+    let advice = if has_tag { QUOTING_ADVICE } else { "" };
     let modules = Loader::new(definitions)
         .load(&arena, File { path: (), code })
-        .map_err(|_| {
-            invalid()
-                + if code.contains("{{") {
-                    QUOTING_ADVICE
-                } else {
-                    ""
-                }
-        })?;
+        .map_err(|_| invalid() + advice)?;
     let variables = bindings.keys().map(String::as_str);
     let compiler = Compiler::default()
         .with_funs(functions)
@@ -257,12 +252,8 @@ fn with_traced_nulls(value: &Val) -> Val {
         Val::Null => REPORTED_NULL.to_owned().into(),
         Val::Arr(list) => list.iter().map(with_traced_nulls).collect(),
         Val::Obj(table) => {
-            let entries = table.iter();
-            Val::obj(
-                entries
-                    .map(|(key, it)| (key.clone(), with_traced_nulls(it)))
-                    .collect(),
-            )
+            let traced = |(key, it): (&Val, &Val)| (key.clone(), with_traced_nulls(it));
+            Val::obj(table.iter().map(traced).collect())
         }
         other => other.clone(),
     }

@@ -44,14 +44,12 @@ fn base64(text: String) -> String {
 /// Applies Jinja's own `filter`, whose input is the first of `arguments`.
 fn rewrite(filter: &str, mut arguments: Vec<Value>) -> Result<Value, Error> {
     static JINJA: LazyLock<Environment<'static>> = LazyLock::new(super::plain_engine);
-    let result = JINJA.empty_state().apply_filter(filter, &arguments)?;
+    let apply = |arguments: &[Value]| JINJA.empty_state().apply_filter(filter, arguments);
+    let result = apply(&arguments)?;
     let input = arguments.first().and_then(Value::as_str);
     if let Some(secret) = input.and_then(|text| text.get(secret_part(text)?)) {
         arguments[0] = Value::from(secret.to_owned());
-        let part = JINJA
-            .empty_state()
-            .apply_filter(filter, &arguments)?
-            .to_string();
+        let part = apply(&arguments)?.to_string();
         let whole = result.to_string();
         // The text around a secret can change what a filter makes of it.
         conceal(if whole.contains(&part) { &part } else { &whole });

@@ -50,16 +50,13 @@ pub fn is_shallow(text: &str) -> bool {
     static SHORT_TAG: LazyLock<Regex> =
         LazyLock::new(|| Regex::new(r"\{\{[^{}]{1,80}\}\}").expect("the expression is valid"));
     let is_closed = |tag: &str| {
-        ['"', '\'']
-            .iter()
-            .all(|quote| tag.matches(*quote).count().is_multiple_of(2))
+        let is_paired = |quote| tag.matches(quote).count().is_multiple_of(2);
+        is_paired('"') && is_paired('\'')
     };
-    !text.contains("{%")
-        && text.matches("{{").count()
-            == SHORT_TAG
-                .find_iter(text)
-                .filter(|it| is_closed(it.as_str()))
-                .count()
+    let short = SHORT_TAG
+        .find_iter(text)
+        .filter(|it| is_closed(it.as_str()));
+    !text.contains("{%") && text.matches("{{").count() == short.count()
 }
 
 /// Does in a worker all that the harness will do with `text`. Only its survival counts.
