@@ -10,32 +10,20 @@ use trellis_bootstrap::{DynError, inherited_open_files};
 
 use crate::{process::Watched, processes};
 
-type Assemble = Box<dyn FnOnce() -> Result<Command, DynError> + Send>;
-
-/// The started process, or an error of building or running the command.
-type Started = Result<io::Result<Watched>, DynError>;
-
-struct Request {
-    assemble: Assemble,
-    mark: Option<u64>,
-    runtime: Handle,
-    reply: oneshot::Sender<Started>,
-}
-
 /// A handle to the thread. Dropping the last clone ends the thread, and on Linux its processes.
 #[derive(Debug, Clone)]
 pub(crate) struct Spawner {
-    requests: mpsc::Sender<Request>,
+    requests: mpsc::Sender<Box<dyn FnOnce() + Send>>,
 }
 
 impl Spawner {
     /// # Errors
     /// The system has no free threads.
     pub(crate) fn new() -> io::Result<Self> {
-        let (requests, incoming) = mpsc::channel();
+        let (requests, incoming) = mpsc::channel::<Box<dyn FnOnce() + Send>>();
         thread::Builder::new()
             .name("trellis-spawner".to_owned())
-            .spawn(move || serve(&incoming))?;
+            .spawn(move || incoming.into_iter().for_each(|request| request()))?;
         Ok(Self { requests })
     }
 
@@ -49,35 +37,22 @@ impl Spawner {
         &self,
         mark: Option<u64>,
         assemble: impl FnOnce() -> Result<Command, DynError> + Send + 'static,
-    ) -> Started {
+    ) -> Result<io::Result<Watched>, DynError> {
         let (reply, answer) = oneshot::channel();
-        let request = Request {
-            assemble: Box::new(assemble),
-            mark,
-            runtime: Handle::current(),
-            reply,
+        let runtime = Handle::current();
+        let request = move || {
+            if !reply.is_closed() {
+                let _runtime = runtime.enter();
+                // If the caller is gone, this drops the child, which kills it.
+                let _ = reply.send(assemble().map(|command| start(command, mark)));
+            }
         };
-        let gone = || {
-            Ok(Err(io::Error::other(
-                "the thread that starts processes has ended",
-            )))
-        };
-        if self.requests.send(request).is_err() {
-            return gone();
-        }
-        answer.await.unwrap_or_else(|_| gone())
-    }
-}
-
-fn serve(requests: &mpsc::Receiver<Request>) {
-    while let Ok(request) = requests.recv() {
-        if request.reply.is_closed() {
-            continue;
-        }
-        let _runtime = request.runtime.enter();
-        let started = (request.assemble)().map(|command| start(command, request.mark));
-        // If the caller is gone, this drops the child, which kills it.
-        let _ = request.reply.send(started);
+        // If the thread has ended, this drops `reply`, which ends the wait.
+        let _ = self.requests.send(Box::new(request));
+        let gone = "the thread that starts processes has ended";
+        answer
+            .await
+            .unwrap_or_else(|_| Ok(Err(io::Error::other(gone))))
     }
 }
 
