@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rustix::process::{Pid, Signal};
+use rustix::process::Signal;
 use trellis_os::reap;
 
 use crate::{
@@ -27,18 +27,28 @@ pub(crate) struct Sweep {
 ///
 /// Spares this process and its ancestors. Blocks up to `within`.
 pub(crate) fn end_all(label: &Label, within: Duration) -> Sweep {
-    let deadline = Instant::now() + within;
-    let mut seen: BTreeMap<i32, String> = BTreeMap::new();
+    let mut seen = BTreeMap::new();
+    // A table that cannot be read may still contain our processes.
+    let left = kill_until(label, Instant::now() + within, &mut seen).unwrap_or_else(|error| {
+        let error = readable::in_one_line(&error);
+        vec![format!(
+            "unknown processes: cannot read the process table ({error})"
+        )]
+    });
+    let ended = seen.into_values().collect();
+    Sweep { ended, left }
+}
+
+/// Enters the killed processes into `seen`, by their ids. Takes out and returns those that still run at the `deadline`.
+fn kill_until(
+    label: &Label,
+    deadline: Instant,
+    seen: &mut BTreeMap<i32, String>,
+) -> io::Result<Vec<String>> {
     loop {
-        let found = match find(label) {
-            Ok(found) => found,
-            Err(error) => return unreadable(seen, &error),
-        };
+        let found = find(label)?;
         if found.is_empty() {
-            return Sweep {
-                ended: seen.into_values().collect(),
-                left: Vec::new(),
-            };
+            return Ok(Vec::new());
         }
         for survivor in &found {
             seen.entry(survivor.pid.as_raw_pid())
@@ -47,18 +57,11 @@ pub(crate) fn end_all(label: &Label, within: Duration) -> Sweep {
         // A process that survives is found again.
         signal_all(&found, Signal::KILL);
         if !wait_for_ends(&found, deadline) {
-            let left = match find(label) {
-                Ok(left) => left,
-                Err(error) => return unreadable(seen, &error),
-            };
-            let left: Vec<Pid> = left.iter().map(|survivor| survivor.pid).collect();
-            let is_left = |pid: &i32| left.iter().any(|other| other.as_raw_pid() == *pid);
-            let (left, ended): (BTreeMap<_, _>, BTreeMap<_, _>) =
-                seen.into_iter().partition(|(pid, _)| is_left(pid));
-            return Sweep {
-                ended: ended.into_values().collect(),
-                left: left.into_values().collect(),
-            };
+            let left = find(label)?;
+            let left = seen.extract_if(.., |pid, _| {
+                left.iter().any(|it| it.pid.as_raw_pid() == *pid)
+            });
+            return Ok(left.map(|(_, text)| text).collect());
         }
     }
 }
@@ -71,17 +74,6 @@ pub(crate) fn reap_all(label: &Label, within: Duration) {
         while !reap(zombie) && Instant::now() < deadline {
             std::thread::sleep(Duration::from_millis(1));
         }
-    }
-}
-
-/// The result if the process table cannot be read. It may still contain our processes.
-fn unreadable(seen: BTreeMap<i32, String>, error: &io::Error) -> Sweep {
-    let error = readable::in_one_line(error);
-    Sweep {
-        ended: seen.into_values().collect(),
-        left: vec![format!(
-            "unknown processes: cannot read the process table ({error})"
-        )],
     }
 }
 
@@ -120,7 +112,7 @@ mod tests {
     fn only_processes_with_the_label_are_ended() {
         let mut ours = [sleeper("sweep-1"), sleeper("sweep-1")];
         let mut other = sleeper("sweep-10");
-        let stopped = Pid::from_child(&ours[1]);
+        let stopped = rustix::process::Pid::from_child(&ours[1]);
         rustix::process::kill_process(stopped, Signal::STOP).unwrap();
         let sweep = end_all(&label("sweep-1"), WITHIN);
         assert_eq!((sweep.ended.len(), sweep.left.len()), (2, 0), "{sweep:?}");
