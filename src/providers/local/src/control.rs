@@ -130,10 +130,8 @@ impl LocalControl {
     ) -> Result<T, ProviderError> {
         let (operation, kind) = (permit.operation(), self.supervision);
         let work = move |node: &Node| {
-            work(&*supervision::require(
-                kind.zip(node.supervisor()),
-                operation,
-            )?)
+            let supervisor = supervision::require(kind.zip(node.supervisor()), operation)?;
+            work(&supervisor)
         };
         let work = |node: Arc<Node>, _| async move { node.blocking(work).await };
         self.nodes.operate(permit, work).await
@@ -194,12 +192,12 @@ impl LocalControl {
     }
 
     async fn remove_folder(&self) -> Vec<String> {
-        let root = self.folder.root().to_owned();
+        let root = self.folder.root.clone();
         let run = self.folder_entry.run().clone();
         match spawn_blocking(move || folder::remove_marked(&root, &run)).await {
             Ok(Ok(_)) => Vec::new(),
             Ok(Err(error)) => vec![in_one_line(&error)],
-            Err(error) => vec![format!("{}: {error}", self.folder.root().display())],
+            Err(error) => vec![format!("{}: {error}", self.folder.root.display())],
         }
     }
 
@@ -272,11 +270,9 @@ impl NodeControl for LocalControl {
         let label = self.label.clone().node(name);
         let node = Node::new(name.clone(), self.folder.node(name), label);
         self.nodes.insert(name, node)?;
-        let (pool, ports, sandbox) = (
-            self.pool.clone(),
-            ports.to_vec(),
-            self.sandbox.lock().clone(),
-        );
+        let pool = self.pool.clone();
+        let ports = ports.to_vec();
+        let sandbox = self.sandbox.lock().clone();
         let supervision = self.supervision;
         let placed = self.while_stopped(NodeAction::Place, name, move |node| {
             node.create(sandbox.as_deref(), supervision)?;
@@ -490,12 +486,8 @@ impl NodeControl for LocalControl {
     }
 
     async fn telling_lines(&self, name: &NodeName) -> Option<LogTail> {
-        self.nodes
-            .find(NodeAction::Collect, name)
-            .ok()?
-            .telling_lines()
-            .await
-            .ok()
+        let node = self.nodes.find(NodeAction::Collect, name).ok()?;
+        node.telling_lines().await.ok()
     }
 
     async fn collect(&self, node: &OwnedNode, target: &Path) -> Result<(), ProviderError> {
@@ -546,7 +538,7 @@ impl Drop for LocalControl {
         }
         self.kill_all(|_| true);
         warn!(
-            folder = %self.folder.root().display(),
+            folder = %self.folder.root.display(),
             "a cluster was dropped without a teardown: its processes are killed, its files are kept for `trellis clean`"
         );
     }

@@ -1,8 +1,9 @@
 //! The environment of a node's process.
 
 use std::{
-    ffi::OsString,
+    env,
     fs::File,
+    io::{self, ErrorKind},
     os::unix::process::CommandExt as _,
     path::PathBuf,
     process::{Command, Stdio},
@@ -42,22 +43,22 @@ pub(crate) fn assemble(
     folder: &NodeFolder,
     label: &Label,
     log: &File,
-) -> std::io::Result<Command> {
+) -> io::Result<Command> {
     let mut assembled = Command::new(program(command));
     let inherited = INHERITED
         .into_iter()
-        .filter_map(|name| Some((name, std::env::var_os(name)?)));
+        .filter_map(|name| Some((name, env::var_os(name)?)));
     assembled
         .args(&command.args)
         .env_clear()
         .envs(inherited)
-        .env("HOME", folder.root())
+        .env("HOME", &folder.root)
         .env("TMPDIR", folder.tmp())
         .env("LANG", LOCALE)
         .env("RUST_BACKTRACE", "1")
         .envs(&command.env)
         .envs(label.variables())
-        .current_dir(folder.root())
+        .current_dir(&folder.root)
         .stdin(Stdio::null())
         .stdout(log.try_clone()?)
         .stderr(log.try_clone()?)
@@ -66,23 +67,20 @@ pub(crate) fn assemble(
 }
 
 /// Advice for a program that did not run.
-pub(crate) fn hint(command: &NodeCommand, error: &std::io::Error) -> String {
+pub(crate) fn hint(command: &NodeCommand, error: &io::Error) -> String {
     let program = program(command);
-    let path = || {
-        let path: OsString = std::env::var_os("PATH").unwrap_or_default();
-        path.to_string_lossy().into_owned()
-    };
     match error.kind() {
-        std::io::ErrorKind::NotFound if program.is_file() => {
+        ErrorKind::NotFound if program.is_file() => {
             "the file exists, so its interpreter is missing, or its lines end with CR LF".to_owned()
         }
-        std::io::ErrorKind::NotFound if program.is_absolute() => {
+        ErrorKind::NotFound if program.is_absolute() => {
             "there is no such file; build it or correct the path".to_owned()
         }
-        std::io::ErrorKind::NotFound => {
-            format!("install it, or put its folder on PATH ({})", path())
+        ErrorKind::NotFound => {
+            let path = env::var_os("PATH").unwrap_or_default();
+            format!("install it, or put its folder on PATH ({})", path.display())
         }
-        std::io::ErrorKind::PermissionDenied => {
+        ErrorKind::PermissionDenied => {
             let copy = "in `files`, use `from` with an executable file";
             format!(
                 "make it executable: chmod +x {} ({copy})",

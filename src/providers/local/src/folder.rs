@@ -29,7 +29,7 @@ const ALIAS: &str = ".alias";
 /// The path of a UNIX socket has at most 107 bytes, which a run folder may exceed. So `nodes` has a short alias: a link in the temporary folder of the machine.
 #[derive(Debug, Clone)]
 pub(crate) struct ClusterFolder {
-    root: PathBuf,
+    pub(crate) root: PathBuf,
     logs: PathBuf,
     /// `None` if the link could not be created.
     alias: Option<PathBuf>,
@@ -55,10 +55,6 @@ impl ClusterFolder {
             })
             .ok();
         Ok(Self { root, logs, alias })
-    }
-
-    pub(crate) fn root(&self) -> &Path {
-        &self.root
     }
 
     pub(crate) fn node(&self, name: &NodeName) -> NodeFolder {
@@ -157,7 +153,7 @@ fn is_unmarked(root: &Path) -> Result<bool, FileError> {
 /// The folder of one node: its working directory and home.
 #[derive(Debug, Clone)]
 pub(crate) struct NodeFolder {
-    root: PathBuf,
+    pub(crate) root: PathBuf,
     log: PathBuf,
     /// The same folder as a short path.
     alias: PathBuf,
@@ -177,10 +173,6 @@ impl NodeFolder {
         // Some databases refuse a data folder that others can read.
         let data = self.data();
         fs::set_permissions(&data, std::os::unix::fs::PermissionsExt::from_mode(0o700)).at(&data)
-    }
-
-    pub(crate) fn root(&self) -> &Path {
-        &self.root
     }
 
     pub(crate) fn config(&self) -> PathBuf {
@@ -253,7 +245,7 @@ mod tests {
         let node = cluster.node(&"NODE_1".parse().unwrap());
         node.create().unwrap();
         let _socket = UnixListener::bind(node.tmp().join("x".repeat(40))).unwrap();
-        assert!(node.root().join(TMP).join("x".repeat(40)).exists());
+        assert!(node.root.join(TMP).join("x".repeat(40)).exists());
         let alias = cluster.alias.clone().unwrap();
         remove_marked(&root, &run).unwrap();
         assert!(fs::symlink_metadata(&alias).is_err());

@@ -15,7 +15,7 @@ use crate::{folder::NodeFolder, node::Node};
 
 /// The files of `patterns`, relative to the working folder of the node.
 pub(crate) fn selection(folder: &NodeFolder, patterns: &[String]) -> Selection {
-    let root = folder.root().to_owned();
+    let root = folder.root.clone();
     if patterns.is_empty() {
         return Selection::unnamed(root);
     }

@@ -173,7 +173,7 @@ impl Node {
             detail,
         };
         for (spec, port) in pool.reserve_all(ports).map_err(no_port)? {
-            let listen = SocketAddr::new(pool.host(), port.number());
+            let listen = SocketAddr::new(pool.host, port.number());
             placed.insert(spec.endpoint.clone(), NodePort::at(listen, spec.scheme));
             held.insert(spec.endpoint.clone(), port);
         }
@@ -234,19 +234,13 @@ impl Node {
             state.starts += 1;
             (command, state.starts)
         };
-        let command = command.ok_or("it was never launched")?;
-        let log = self.folder.log_file().to_owned();
-        let supervisor = self.supervisor();
-        self.begin(
-            spawner,
-            Start {
-                command,
-                log,
-                number,
-                supervisor,
-            },
-        )
-        .await
+        let start = Start {
+            command: command.ok_or("it was never launched")?,
+            log: self.folder.log_file().to_owned(),
+            number,
+            supervisor: self.supervisor(),
+        };
+        self.begin(spawner, start).await
     }
 
     /// Starts `command` in the place of the node, with its output in `output`. It is not traced, so its writes are durable.
@@ -296,19 +290,13 @@ impl Node {
         self.log_files.open().await;
         self.state.lock().hand_over_ports();
         let (node, command) = (self.clone(), start.command.clone());
-        let watched = spawner
-            .spawn(self.label.mark(), move || node.assemble(&start))
-            .await?
-            .map_err(|error| {
-                let program = environment::program(&command);
-                let hint = environment::hint(&command, &error);
-                format!(
-                    "{} did not run; {hint}: {}",
-                    program.display(),
-                    in_one_line(&error)
-                )
-            })?;
-        Ok(watched)
+        let watched = spawner.spawn(self.label.mark(), move || node.assemble(&start));
+        watched.await?.map_err(|error| {
+            let program = environment::program(&command);
+            let hint = environment::hint(&command, &error);
+            let error = in_one_line(&error);
+            format!("{} did not run; {hint}: {error}", program.display()).into()
+        })
     }
 
     /// Opens the log and builds the command. Blocks.
@@ -348,7 +336,7 @@ impl Node {
 
     /// Another process that listens on one of its ports.
     pub(crate) async fn foreign_listener(self: Arc<Self>) -> Option<ForeignListener> {
-        let leader = self.running()?.pid();
+        let leader = self.running()?.pid;
         let ports = self.state.lock().tcp_ports.clone();
         let found = self.blocking(move |node| Ok(listeners::foreign(&ports, leader, &node.label)));
         found.await.ok()?
@@ -356,7 +344,7 @@ impl Node {
 
     /// Where it listens instead of on its ports.
     pub(crate) async fn stray_listeners(self: Arc<Self>) -> Option<Vec<SocketAddr>> {
-        let leader = self.running()?.pid();
+        let leader = self.running()?.pid;
         let ports = self.state.lock().tcp_ports.clone();
         let found =
             self.blocking(move |node| Ok(listeners::elsewhere(&ports, leader, &node.label)));

@@ -29,7 +29,7 @@ const TRIES_MAX: usize = 100;
 /// Reserves ports on one address.
 #[derive(Debug)]
 pub(crate) struct PortPool {
-    host: IpAddr,
+    pub(crate) host: IpAddr,
     range: Option<RangeInclusive<u16>>,
     /// The number of ports of the range that were tried; wraps around, so that a released port is reused last.
     tried: Mutex<usize>,
@@ -48,10 +48,6 @@ impl PortPool {
     #[cfg(target_os = "linux")]
     pub(crate) fn at(&self, host: IpAddr) -> Self {
         Self::new(host, self.range.clone())
-    }
-
-    pub(crate) fn host(&self) -> IpAddr {
-        self.host
     }
 
     /// Reserves a port for each of `specs`. A TCP and a UDP port with one number in a container get one number here, too.
@@ -100,41 +96,27 @@ impl PortPool {
     /// # Errors
     /// A message with the tried ports and what to change.
     pub(crate) fn reserve(&self, transport: Transport) -> Result<HeldPort, String> {
-        match &self.range {
-            None => self.reserve_any(transport).map_err(|error| {
+        let host = self.host;
+        let Some(range) = &self.range else {
+            let bind = || HeldPort::bind(host, 0, transport);
+            let port = (1..TRIES_MAX).find_map(|_| bind().ok());
+            return port.map_or_else(bind, Ok).map_err(|error| {
                 format!(
-                    "no port is available at {} ({error}); check the address, and net.ipv4.ip_local_port_range",
-                    self.host
+                    "no port is available at {host} ({error}); check the address, and net.ipv4.ip_local_port_range"
                 )
-            }),
-            Some(range) => self.reserve_in(range, transport),
-        }
-    }
-
-    fn reserve_any(&self, transport: Transport) -> io::Result<HeldPort> {
-        let bind = || HeldPort::bind(self.host, 0, transport);
-        (1..TRIES_MAX)
-            .find_map(|_| bind().ok())
-            .map_or_else(bind, Ok)
-    }
-
-    fn reserve_in(
-        &self,
-        range: &RangeInclusive<u16>,
-        transport: Transport,
-    ) -> Result<HeldPort, String> {
+            });
+        };
         let mut refusal = "the range is empty".to_owned();
         for _ in range.clone() {
-            match HeldPort::bind(self.host, self.next_in(range), transport) {
+            match HeldPort::bind(host, self.next_in(range), transport) {
                 Ok(port) => return Ok(port),
                 Err(error) => refusal = error.to_string(),
             }
         }
         Err(format!(
-            "none of {}-{} is free at {} ({refusal}); configure a wider range, or none",
+            "none of {}-{} is free at {host} ({refusal}); configure a wider range, or none",
             range.start(),
-            range.end(),
-            self.host
+            range.end()
         ))
     }
 

@@ -27,7 +27,7 @@ const OTHERS_END_WITHIN: Duration = Duration::from_secs(2);
 /// A process and its group.
 #[derive(Debug)]
 pub(crate) struct Process {
-    pid: Pid,
+    pub(crate) pid: Pid,
     leader: Mutex<Leader>,
     end: watch::Sender<Option<ExitStatus>>,
 }
@@ -55,10 +55,8 @@ pub(crate) struct Watched {
 impl Watched {
     /// Observes a child that leads its own process group.
     pub(crate) fn new(child: Child, tether: Tether) -> std::io::Result<Self> {
-        let pid = child
-            .id()
-            .and_then(|id| Pid::from_raw(i32::try_from(id).ok()?))
-            .expect("the child was not waited for yet");
+        let pid = child.id().and_then(|id| Pid::from_raw(id.cast_signed()));
+        let pid = pid.expect("the child was not waited for yet");
         let changes = unix::signal(SignalKind::child())?;
         Ok(Self {
             process: Arc::new(Process {
@@ -229,9 +227,5 @@ impl Process {
     /// The same, or whether a signal is ending it. A killed process can take long to be scheduled and to free its memory.
     pub(crate) fn is_ending(&self) -> bool {
         table().is_killed(self.pid) || self.has_ended()
-    }
-
-    pub(crate) fn pid(&self) -> Pid {
-        self.pid
     }
 }

@@ -93,7 +93,7 @@ impl NodeSandbox {
         let host = self.host.as_ref()?;
         let pool = pool.at(host.address().into());
         let publish = |(spec, port): (&PortSpec, HeldPort)| {
-            let listen = SocketAddr::new(pool.host(), port.number());
+            let listen = SocketAddr::new(pool.host, port.number());
             host.publish(port.into_socket())?;
             Ok((spec.endpoint.clone(), NodePort::at(listen, spec.scheme)))
         };

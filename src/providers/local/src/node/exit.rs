@@ -38,7 +38,7 @@ impl Node {
             warn!(node = %self.name, %error, "cannot watch a node process; killing it");
             (ExitStatus::default(), Vec::new())
         });
-        let segments = segments::created_by(process.pid(), since);
+        let segments = segments::created_by(process.pid, since);
         self.state.lock().segments.extend(segments);
         // Before the files are read: a request that comes meanwhile has not caused this end.
         let was_requested = process.is_end_requested();
@@ -121,8 +121,7 @@ impl Node {
 
     /// Whether its disk refuses direct I/O, and its last start logged such an error.
     fn lacks_direct_io(&self, log: &LogTail) -> bool {
-        let sandbox = self.state.lock().sandbox.clone();
-        sandbox.is_some_and(|sandbox| sandbox.refuses_direct_io())
+        self.sandbox().is_some_and(|it| it.refuses_direct_io())
             && has_logged(log, &DIRECT_IO_REFUSED)
     }
 

@@ -13,13 +13,15 @@ use std::{
     process::Command,
 };
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use rustix::{
     fs::{FlockOperation, Mode, OFlags, flock, open},
     process::Pid,
 };
 
 use crate::label::Label;
+
+static PATHS: Mutex<BTreeMap<u64, PathBuf>> = Mutex::new(BTreeMap::new());
 
 /// Makes the process of `command` open it in its working directory, so that no other child of the harness has it.
 pub(super) fn give(command: &mut Command, mark: u64) -> io::Result<()> {
@@ -45,23 +47,18 @@ pub(super) fn give(command: &mut Command, mark: u64) -> io::Result<()> {
     unsafe {
         command.pre_exec(take);
     }
-    paths().insert(mark, path);
+    PATHS.lock().insert(mark, path);
     Ok(())
 }
 
 /// The processes that have a token of `label`, with their marks; none without `lsof`.
 pub(super) fn holders(label: &Label) -> HashMap<Pid, u64> {
-    let mut paths = paths().clone();
+    let mut paths = PATHS.lock().clone();
     paths.retain(|mark, _| label.has_mark(*mark));
     paths
         .into_iter()
         .flat_map(|(mark, path)| writers(&path).into_iter().map(move |pid| (pid, mark)))
         .collect()
-}
-
-fn paths() -> MutexGuard<'static, BTreeMap<u64, PathBuf>> {
-    static PATHS: Mutex<BTreeMap<u64, PathBuf>> = Mutex::new(BTreeMap::new());
-    PATHS.lock()
 }
 
 fn writers(path: &Path) -> Vec<Pid> {
