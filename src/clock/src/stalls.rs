@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::{
     runtime::{self, Handle},
     time::{Instant, sleep},
@@ -38,7 +38,7 @@ pub(crate) struct Stall {
 /// Outside a tokio runtime.
 pub fn start_heartbeat() {
     let id = Handle::current().id();
-    let mut clocks = clocks();
+    let mut clocks = CLOCKS.lock();
     if clocks.iter().any(|(known, _)| *known == id) {
         return;
     }
@@ -62,7 +62,7 @@ pub(crate) fn read<T>(reader: impl FnOnce(&Stalls) -> T) -> T {
 
 /// The same for the runtime with this `id`.
 pub(crate) fn read_of<T>(id: Option<runtime::Id>, reader: impl FnOnce(&Stalls) -> T) -> T {
-    let mut clocks = clocks();
+    let mut clocks = CLOCKS.lock();
     let Some((_, stalls)) = clocks.iter_mut().find(|(known, _)| Some(*known) == id) else {
         return reader(&Stalls::none());
     };
@@ -124,10 +124,6 @@ struct Registration(runtime::Id);
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        clocks().retain(|(id, _)| *id != self.0);
+        CLOCKS.lock().retain(|(id, _)| *id != self.0);
     }
-}
-
-fn clocks() -> MutexGuard<'static, Vec<(runtime::Id, Stalls)>> {
-    CLOCKS.lock()
 }
