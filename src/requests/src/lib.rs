@@ -14,7 +14,7 @@ pub use data::{
     json,
     recorded::{self, Form, Tag, Text},
     template::{self, ROOTS, SEQUENCE, Variables},
-    text::{BYTES_MAX, TextForm, as_text, conceal_keys, fields_of, has_text, shortened, unordered},
+    text::{BYTES_MAX, TextForm, as_text, conceal_keys, fields_of, has_text, unordered},
     value::{ValueRef, decimal, is_comparable, is_same, is_same_in_any_order, kind, untyped},
     worker::DONE_WITHIN,
 };

@@ -10,12 +10,11 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use readable::shortened;
 use trellis_apps::{Call, NodeClient, Response, Section};
 use trellis_clock::{Instant, sleep};
 use trellis_domain::{NodeName, VerdictKind};
-use trellis_requests::{
-    Answer, Condition, Request, RequestError, is_outcome, is_set, json, shortened,
-};
+use trellis_requests::{Answer, Condition, Request, RequestError, is_outcome, is_set, json};
 
 use self::streams::Followed;
 use crate::{

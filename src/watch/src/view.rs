@@ -2,12 +2,10 @@
 
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 
-use readable::joined;
+use readable::{joined, shortened};
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, VerdictKind};
-use trellis_requests::{
-    Answer, Request, ValueRef, Variables, cannot_have, is_shown, json, shortened,
-};
+use trellis_requests::{Answer, Request, ValueRef, Variables, cannot_have, is_shown, json};
 
 use crate::{expectation::Expectation, trace::TRACED_CHARS_MAX};
 

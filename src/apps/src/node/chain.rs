@@ -12,15 +12,14 @@ use std::{
 };
 
 use node_http::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
+use readable::shortened;
 use regex::{Captures, Regex};
 use reqwest::Url;
 use thiserror::Error;
 use tokio::sync::Semaphore;
 use trellis_clock::{Instant, sleep};
 use trellis_domain::VerdictKind;
-use trellis_requests::{
-    Received, Request, RequestError, Variables, is_page, json::Value, shortened,
-};
+use trellis_requests::{Received, Request, RequestError, Variables, is_page, json::Value};
 
 pub use self::values::ChainBlock;
 use crate::{

@@ -14,13 +14,13 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use node_http::Connections;
 use parking_lot::{Mutex, MutexGuard};
+use readable::shortened;
 use trellis_clock::timeout;
 use trellis_consistency::{Action, ClientKind};
 use trellis_domain::NodeName;
 use trellis_requests::{
     RequestError, is_only_error,
     json::{self, Value},
-    shortened,
 };
 
 pub(super) use self::call::probe;

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use readable::shortened;
 use trellis_bootstrap::{FailedCheck, PortAccess, Probe};
 use trellis_clock::{Instant, sleep};
 use trellis_domain::NodeHandle;
-use trellis_requests::{Answer, Request, Variables, as_text, conceal_keys, shortened};
+use trellis_requests::{Answer, Request, Variables, as_text, conceal_keys};
 
 use crate::{
     file::{AppFile, ready::Ready, results_in},

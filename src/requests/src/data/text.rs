@@ -19,14 +19,6 @@ pub enum TextForm {
     Table,
 }
 
-/// The first `chars_max` characters of `text`, with a mark if there are more.
-pub fn shortened(text: &str, chars_max: usize) -> String {
-    match text.char_indices().nth(chars_max) {
-        Some((end, _)) => format!("{} ..", &text[..end]),
-        None => text.to_owned(),
-    }
-}
-
 /// Whether `part` is in `text`. JSON may spell a string with escapes, such as `caf\u00e9`.
 pub fn has_text(text: &str, part: &str) -> bool {
     let is_decoded_part = || serde_json::from_str(text).is_ok_and(|it| has_in_string(&it, part));

@@ -9,6 +9,7 @@ use std::{
 
 use encoding_rs::{Encoding, UTF_8};
 use node_http::{Event, EventStream, is_json, media_type_in};
+use readable::shortened;
 use reqwest::{StatusCode, header::HeaderMap};
 use serde::de::IgnoredAny;
 use url::Url;
@@ -16,7 +17,7 @@ use url::Url;
 use crate::{
     data::{
         json::{self, JsonError, Value},
-        text::{TextForm, conceal_keys, parse_text, shortened},
+        text::{TextForm, conceal_keys, parse_text},
     },
     request::{
         Request,

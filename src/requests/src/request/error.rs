@@ -2,11 +2,12 @@
 
 use std::{error::Error as _, iter, time::Duration};
 
+use readable::shortened;
 use rustix::io::Errno;
 use thiserror::Error;
 use trellis_domain::VerdictKind;
 
-use crate::data::{filter::TWO_READINGS, text::shortened};
+use crate::data::filter::TWO_READINGS;
 
 /// The number of characters of a request in a message.
 const SHOWN_CHARS_MAX: usize = 1_000;

@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use readable::shortened;
 use trellis_clock::timeout;
 
 use super::{
@@ -14,7 +15,7 @@ use super::{
 use crate::data::{
     filter::{Filter, Predicate, keys_in},
     json::Value,
-    text::{TextForm, shortened},
+    text::TextForm,
 };
 
 /// The problem of a filter may quote the whole response.

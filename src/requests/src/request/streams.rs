@@ -4,13 +4,11 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use node_http::{Event, EventStream};
 use parking_lot::Mutex;
+use readable::shortened;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::{Protocol, Request, RequestKind, answer::Received, error::RequestError};
-use crate::data::{
-    json,
-    text::{has_text, shortened},
-};
+use crate::data::{json, text::has_text};
 
 /// The size of the largest message.
 pub const MESSAGE_BYTES_MAX: usize = 4 << 20;

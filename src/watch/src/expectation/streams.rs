@@ -1,10 +1,11 @@
 //! The streams of events that a wait follows from poll to poll.
 
 use node_http::BodyError;
+use readable::shortened;
 use trellis_apps::{Call, Ending, NodeClient, Response, Reuse, Section, searched_in_body};
 use trellis_clock::{Instant, timeout};
 use trellis_domain::{NodeName, VerdictKind};
-use trellis_requests::{Answer, Request, RequestError, shortened};
+use trellis_requests::{Answer, Request, RequestError};
 
 use super::{Expectation, Outcome, SHOWN_CHARS_MAX, problem};
 use crate::view::{ANSWER_WITHIN, Problem, Reading};

@@ -1,7 +1,7 @@
 //! Answers: These assertions check *the answer*, which is the last response or the output of the last command.
 
 use cucumber::gherkin::Step;
-use readable::is_received;
+use readable::{is_received, shortened};
 use trellis_apps::Section;
 use trellis_domain::{Evidence, VerdictKind};
 use trellis_harness::{
@@ -12,7 +12,6 @@ use trellis_macros::phrase;
 use trellis_requests::{
     OtherFields, Text, ValueRef, fields_of, first_difference, is_same_in_any_order,
     json::{Value, parse_json, shown},
-    shortened,
 };
 use trellis_sessions::{StepError, StepResult};
 

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use readable::shortened;
 use trellis_apps::Call;
 use trellis_domain::VerdictKind;
 use trellis_harness::{
@@ -12,7 +13,7 @@ use trellis_harness::{
 use trellis_macros::{async_trait, phrase};
 use trellis_report::ClusterEvent;
 use trellis_requests::{
-    Variables, shortened,
+    Variables,
     streams::{OpenStreams, Stream, in_one_line},
 };
 use trellis_sessions::{StepError, StepResult};

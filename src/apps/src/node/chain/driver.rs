@@ -2,12 +2,13 @@
 
 use std::{panic, sync::Arc, thread};
 
+use readable::shortened;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use thiserror::Error;
 use trellis_clock::timeout;
 use trellis_domain::NodeHandle;
-use trellis_requests::{Variables, shortened};
+use trellis_requests::Variables;
 
 use super::SHOWN_CHARS_MAX;
 use crate::{

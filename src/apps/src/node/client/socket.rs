@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::{FutureExt as _, SinkExt as _, Stream, StreamExt as _};
-use readable::in_one_line;
+use readable::{in_one_line, shortened};
 use reqwest::{
     StatusCode, Upgraded,
     header::{
@@ -20,9 +20,7 @@ use tokio_tungstenite::{
     },
 };
 use trellis_clock::timeout;
-use trellis_requests::{
-    DONE_WITHIN, Received, Request, RequestError, shortened, streams::MESSAGE_BYTES_MAX,
-};
+use trellis_requests::{DONE_WITHIN, Received, Request, RequestError, streams::MESSAGE_BYTES_MAX};
 
 use super::{NodeClient, Resend, Route, exchange::copy, http::failed};
 

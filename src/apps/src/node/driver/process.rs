@@ -2,6 +2,7 @@
 
 use std::{fmt, io, mem, process::Stdio, time::Duration};
 
+use readable::shortened;
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value, value::RawValue};
 use tokio::{
@@ -10,7 +11,7 @@ use tokio::{
 };
 use trellis_clock::{Instant, timeout};
 use trellis_os::Tether;
-use trellis_requests::{BYTES_MAX, escape, shortened};
+use trellis_requests::{BYTES_MAX, escape};
 
 use super::errors::ErrorOutput;
 use crate::{file::AppFile, node::keys::error::KeyError};

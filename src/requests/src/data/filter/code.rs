@@ -7,8 +7,10 @@ use std::{
     sync::Arc,
 };
 
+use readable::shortened;
+
 use super::digits::with_fitting_digits;
-use crate::data::{filled::Filled, text::shortened};
+use crate::data::filled::Filled;
 
 /// A shorter list or object is a literal of the code, where its keys are checked for misspellings.
 const DATA_BYTES_MIN: usize = 100;

@@ -11,6 +11,7 @@ use jaq_core::{
     load::{Arena, File, Loader},
 };
 use jaq_json::{Num, Val, read};
+use readable::shortened;
 use regex::Regex;
 
 use super::{
@@ -19,7 +20,7 @@ use super::{
 };
 use crate::data::{
     json::{self, Value},
-    text::{BYTES_MAX, TextForm, shortened, table_of},
+    text::{BYTES_MAX, TextForm, table_of},
 };
 
 /// Replaces each `null` of an answer, to see where the filter puts it.

@@ -2,8 +2,9 @@
 
 use std::fmt::Write as _;
 
+use readable::shortened;
+
 use super::Value;
-use crate::data::text::shortened;
 
 /// The number of characters of a value in a message.
 const SHOWN_CHARS_MAX: usize = 1_000;

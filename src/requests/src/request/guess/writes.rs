@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use readable::shortened;
 use serde_json::Value;
 
 use super::signs::is_outcome;
-use crate::{data::text::shortened, request::wording};
+use crate::request::wording;
 
 const SHOWN_CHARS_MAX: usize = 200;
 /// The number of writes that are remembered for each form. The usual form is confirmed by the first read.
