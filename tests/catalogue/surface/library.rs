@@ -132,13 +132,20 @@ impl Libraries {
                 _ if index == 0 && !is_last && self.folders.contains_key(name) => {
                     place = vec![name.clone()];
                 }
-                _ => place = self.look_up(&place, name, is_last)?,
+                _ => place = self.look_up(module, &place, name, is_last)?,
             }
         }
         Some(place)
     }
 
-    fn look_up(&self, module: &[String], name: &str, is_last: bool) -> Option<ItemPath> {
+    /// What `name` is in `module`, as seen from the module `user`.
+    fn look_up(
+        &self,
+        user: &[String],
+        module: &[String],
+        name: &str,
+        is_last: bool,
+    ) -> Option<ItemPath> {
         let own = [module, &[name.to_owned()]].concat();
         let item = self.item(&own);
         // A module may share its name with a function that it exports.
@@ -148,6 +155,9 @@ impl Libraries {
         let mut globs = Vec::new();
         for item in self.items(module).iter() {
             let Item::Use(import) = item else { continue };
+            if matches!(import.vis, Visibility::Inherited) && !user.starts_with(module) {
+                continue;
+            }
             for Import { path, name: alias } in imports(&import.tree, &[]) {
                 let is_of_child = || self.item(&[module, &path[..1]].concat()).is_some();
                 // In `use serde;` and `use serde::serde;`, the first name is that of a crate.
