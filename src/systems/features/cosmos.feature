@@ -5,7 +5,6 @@ Feature: A network of Cosmos SDK validators
 
   Background:
     Given the application is "cosmos"
-    And nodes must be ready within 3 minutes
     And a cluster of 4 nodes
     And all nodes share the same LIB at or above height 2 in 3 minutes
 

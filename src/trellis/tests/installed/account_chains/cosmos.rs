@@ -10,7 +10,6 @@ use test_support::{
 
 use crate::{assert_steps, trellis};
 
-const NETWORK: &str = "Given nodes must be ready within 2 minutes\nAnd a cluster of 4 nodes";
 const VALIDATORS: [&str; 4] = ["NODE_1", "NODE_2", "NODE_3", "NODE_4"];
 
 /// The project, and the turn of its test, since one network keeps two cores busy.
@@ -103,16 +102,14 @@ fn no_final_transfer_is_lost_in_random_faults() {
     let Some((trellis, _turn)) = project() else {
         return;
     };
-    let steps = format!(
-        "{NETWORK}
+    let steps = "Given a cluster of 4 nodes
         And all nodes share the same LIB at or above height 2 in 60 seconds
         And I keep sending transfer 1 times a second, and record /txhash of each answer as a transaction
         And 4 more transactions are final within 60 seconds
         When I inject random kills, partitions and power losses for 60 seconds
         Then 4 more transactions are final within 2 minutes
-        And every node has every final transaction within 2 minutes"
-    );
-    assert_steps(&trellis, &steps, 0, &["1 passed"]);
+        And every node has every final transaction within 2 minutes";
+    assert_steps(&trellis, steps, 0, &["1 passed"]);
 }
 
 #[test]
