@@ -15,7 +15,8 @@ const VALIDATORS: [&str; 4] = ["NODE_1", "NODE_2", "NODE_3", "NODE_4"];
 /// The project, and the turn of its test, since one network keeps two cores busy.
 fn project() -> Option<(TrellisCommand, MutexGuard<'static, ()>)> {
     static TURN: Mutex<()> = Mutex::new(());
-    if !has(&["injectived", "version"], "pip install injective-core") || !has_namespaces() {
+    // Its `version` would write a configuration into the home folder, which all tests share.
+    if !has(&["injectived", "--help"], "pip install injective-core") || !has_namespaces() {
         return None;
     }
     let trellis = trellis().in_awkward_folder();
