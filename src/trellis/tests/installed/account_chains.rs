@@ -1,7 +1,5 @@
 //! Chains without wallets: ids in any notation, receipts, and load that names its transactions.
 
-mod cosmos;
-
 use test_support::{machine::has, trellis_command::TrellisCommand};
 
 use crate::{assert_steps, with_file};

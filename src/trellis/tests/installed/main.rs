@@ -10,6 +10,7 @@ mod chain_drivers;
 mod checkpoints;
 mod clusters;
 mod consoles;
+mod cosmos;
 mod crash_points;
 mod crash_states;
 mod crash_test;
