@@ -7,8 +7,9 @@ use test_support::{
 
 use super::{SLEEPER, trellis, with_file};
 
-const STORE: &str =
-    "Given the application is \"openraft-kv\"\nAnd a cluster of 3 nodes\nAnd I write 1 key\n";
+/// Until all nodes agree, one that starts late can still depose the first leader.
+const STORE: &str = "Given the application is \"openraft-kv\"\nAnd a cluster of 3 nodes
+    Then the nodes agree on a leader within 60 seconds\nWhen I write 1 key\n";
 
 /// The title and the error of the failure of `steps`, which must have all `parts`.
 #[track_caller]
@@ -62,14 +63,13 @@ fn a_slow_leader_and_a_slow_follower() {
 #[test]
 fn a_one_way_cut() {
     if has_namespaces() {
-        let steps = format!(
-            "{STORE}When I cut the link from the leader to a follower\nThen no leader is agreed on within 1 ms"
-        );
-        head(
-            &trellis(),
-            &steps,
-            &["| active: cut from NODE_", "running (suspect)"],
-        );
+        let steps = "Given a cluster of 3 nodes\nWhen I cut the link from NODE_3 to NODE_2
+            Then every node logs \"saved\" within 100 ms";
+        let parts = [
+            "| active: cut from NODE_3 to NODE_2",
+            "| NODE_2 running (suspect), NODE_3 running (suspect), NODE_1 running",
+        ];
+        head(&with_file(SLEEPER), steps, &parts);
     }
 }
 
