@@ -111,6 +111,7 @@ Feature: Twins of the key-value phrases
     @false
     Scenario: Another node leads
       Given a cluster of 3 nodes
+      And the nodes agree on a leader within 60 seconds
       Then a follower is the leader
 
     # fails with: for a leader
