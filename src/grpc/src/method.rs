@@ -102,7 +102,10 @@ impl Described {
         let result = match messages.message().await {
             Ok(Some(bytes)) => {
                 let json = self.output(bytes, channel).await;
-                return json.map_or_else(|error| Part::End(Err(error)), Part::Message);
+                return json.map_or_else(
+                    |error| Part::End(Err(error)),
+                    |json| Part::Message(json, Vec::new()),
+                );
             }
             ended => ended.map(drop),
         };
@@ -205,7 +208,7 @@ fn parts_of(
     let rest = stream::unfold(Some((method, messages, channel)), |open| async {
         let (method, mut messages, channel) = open?;
         let part = method.next(&mut messages, &channel).await;
-        let open = matches!(part, Part::Message(_)).then_some((method, messages, channel));
+        let open = matches!(part, Part::Message(..)).then_some((method, messages, channel));
         Some((part, open))
     });
     let head = Part::Head(metadata.into_headers());

@@ -20,7 +20,7 @@ pub use data::{
 };
 pub use request::{
     HTTP, METRICS, Protocol, Request, RequestKind,
-    answer::{Answer, Extent, Received},
+    answer::Answer,
     condition::{Condition, Incomparable},
     cookies::{CookieJar, conceal_cookies, conceal_quoted, cookie_values, cookies_in, quotes},
     credentials::{conceal_credential, credentials_in, is_authorization},
@@ -33,9 +33,11 @@ pub use request::{
     },
     payload::{FORM, Field, JSON},
     reader::{NoAnswer, ValueReader, cannot_have, is_shown},
+    received::{Extent, Received},
     rpc,
     spelling::Spelling,
     split_filter, streams,
     stub_request::{StubRequest, form_decoded, form_fields, header_object},
+    undecoded::Undecoded,
     wording,
 };

@@ -14,10 +14,12 @@ pub(crate) mod guess;
 pub(crate) mod parts;
 pub(crate) mod payload;
 pub(crate) mod reader;
+pub(crate) mod received;
 pub mod rpc;
 pub(crate) mod spelling;
 pub mod streams;
 pub(crate) mod stub_request;
+pub(crate) mod undecoded;
 pub mod wording;
 
 use std::{

@@ -13,8 +13,8 @@ use node_http::{Connections, TlsConfig};
 use reqwest::header::HeaderMap;
 
 use super::{
-    HTTP, Protocol, Request, RequestKind, answer::Received, condition::Condition,
-    error::RequestError,
+    HTTP, Protocol, Request, RequestKind, condition::Condition, error::RequestError,
+    received::Received, undecoded::Undecoded,
 };
 use crate::data;
 
@@ -106,8 +106,8 @@ pub struct Target<'a> {
 pub enum Part {
     /// The metadata. A server may hold it back until its first message.
     Head(HeaderMap),
-    /// As JSON.
-    Message(String),
+    /// A message as JSON, and the parts of that message which could not be decoded.
+    Message(String, Vec<Undecoded>),
     /// The status, which is the last part.
     End(Result<Box<Received>, RequestError>),
 }

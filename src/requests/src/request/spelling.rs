@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
 
-use super::{Request, answer::Received};
+use super::{Request, received::Received};
 use crate::data::{
     filter::{Filter, Key, keys_in},
     text::TextForm,

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use readable::shortened;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::{Protocol, Request, RequestKind, answer::Received, error::RequestError};
+use super::{Protocol, Request, RequestKind, error::RequestError, received::Received};
 use crate::data::{json, text::has_text};
 
 /// The size of the largest message.

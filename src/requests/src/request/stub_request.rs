@@ -14,7 +14,7 @@ use reqwest::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{answer::Received, condition::Condition};
+use super::{condition::Condition, received::Received};
 use crate::data::{
     filter::Filter,
     json,

@@ -133,8 +133,8 @@ async fn read(
     loop {
         match parts.next().await.expect("the last part is the end") {
             Part::Head(_) => {}
-            Part::Message(json) if method.gives_stream() => collector.add(json)?,
-            Part::Message(json) => only = Some(json),
+            Part::Message(json, _) if method.gives_stream() => collector.add(json)?,
+            Part::Message(json, _) => only = Some(json),
             Part::End(end) => {
                 let end = end.map_err(|error| in_one_line(&error))?;
                 let error = (!end.answer.is_success).then(|| end.answer.text.clone());

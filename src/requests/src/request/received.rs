@@ -1,0 +1,309 @@
+//! How the bytes of a response or of a command's output become a value.
+
+use std::{fmt::Write as _, process::ExitStatus, sync::Arc, time::Duration};
+
+use encoding_rs::{Encoding, UTF_8};
+use node_http::{Event, EventStream, is_json, media_type_in};
+use readable::shortened;
+use reqwest::{StatusCode, header::HeaderMap};
+use serde::de::IgnoredAny;
+use url::Url;
+
+use crate::{
+    data::{
+        json::{self, JsonError, Value},
+        text::{TextForm, conceal_keys, parse_text},
+    },
+    request::{
+        Request,
+        answer::Answer,
+        error::RequestError,
+        rpc::{self, Reply},
+        streams,
+        undecoded::Undecoded,
+    },
+};
+
+/// How many characters an error shows of a response that should be JSON-RPC, but may be a page.
+const RPC_CHARS_MAX: usize = 200;
+
+/// An answer before it is parsed or filtered.
+#[derive(Clone)]
+pub struct Received {
+    /// Its value is not set yet.
+    pub answer: Answer,
+    text_form: TextForm,
+    /// Whether a text is its own value. For the public API, lines such as `role:master` are a table.
+    pub keeps_text: bool,
+    /// Whether it answers a redirect that was followed.
+    pub was_redirected: bool,
+    /// The target of a redirect with 307 or 308 that was not followed.
+    pub location: Option<Url>,
+    /// The path and the query that it answers, against which its links are resolved.
+    pub target: Option<String>,
+    /// Those of a response.
+    pub headers: HeaderMap,
+    /// The status of a response, which an error of JSON-RPC does not replace.
+    pub http_status: Option<StatusCode>,
+    /// The length of the text without stderr.
+    length: usize,
+    /// Why the text is not what the node meant.
+    problem: Option<String>,
+    /// Whether it has bytes that are invalid in its encoding.
+    pub is_undecoded: bool,
+    /// The parts that Trellis could not decode, or has dropped.
+    pub undecoded: Vec<Undecoded>,
+    /// If it is a stream, its messages. The text is their JSON list.
+    pub events: Option<Arc<[Event]>>,
+    /// The first of those, if they are from before a restart of the node or from an earlier call, and steps had read them then.
+    pub outdated: Option<Arc<[Event]>>,
+    /// The status with which the node has ended that stream. An error there leaves its messages readable.
+    pub last_status: Option<i32>,
+    /// Whether it has all of its body.
+    pub extent: Extent,
+    is_declared_json: bool,
+}
+
+/// How much of its body an answer has.
+#[derive(Clone, PartialEq, Eq)]
+pub enum Extent {
+    /// All of it.
+    Whole,
+    /// The beginning of a stream that goes on.
+    Open,
+    /// The beginning of a stream whose rest could not be read.
+    Cut,
+    /// The messages of a stream that has ended by itself, in this way.
+    Ended(String),
+    /// The messages of a stream whose node has been down since it was opened, or is paused.
+    Interrupted,
+    /// The events of a new connection, beside one that an earlier step has opened in another way.
+    Second,
+    /// No message of a command, which may not have reached its node.
+    Unconnected,
+}
+
+impl Received {
+    /// A response with this decompressed `body`.
+    pub fn of_response(status: StatusCode, headers: HeaderMap, body: &[u8]) -> Self {
+        if let Some(mut stream) = EventStream::begin(status, &headers) {
+            stream.push(body);
+            // A server may choose the media type before it fails, and then send an ordinary error.
+            if status.is_success() || !stream.events.is_empty() {
+                return Self::of_messages(status, headers, stream.events.into());
+            }
+        }
+        let media_type = media_type_in(&headers);
+        let charset = media_type
+            .as_ref()
+            .and_then(|it| it.get_param(mime::CHARSET));
+        let charset = charset.and_then(|it| Encoding::for_label(it.as_str().as_bytes()));
+        let mut received = Self::decoded(body, charset.unwrap_or(UTF_8));
+        received.is_declared_json = media_type.as_ref().is_some_and(is_json);
+        received.with_head(status, headers)
+    }
+
+    /// A stream whose answer is the list of its `messages`.
+    pub fn of_messages(status: StatusCode, headers: HeaderMap, messages: Arc<[Event]>) -> Self {
+        let list = streams::list_of(&messages, EventStream::are_events(&headers));
+        let mut received = Self::of_driver(true, list);
+        received.is_undecoded = received.body().contains(char::REPLACEMENT_CHARACTER);
+        received.events = Some(messages);
+        received.with_head(status, headers)
+    }
+
+    fn with_head(mut self, status: StatusCode, headers: HeaderMap) -> Self {
+        self.answer.status = status.as_u16().into();
+        self.answer.is_success = status.is_success();
+        self.http_status = Some(status);
+        self.headers = headers;
+        self
+    }
+
+    /// The end of a gRPC call, with the JSON of its message or of its error.
+    pub fn of_grpc(status: i32, metadata: HeaderMap, json: String) -> Self {
+        let mut received = Self::of_driver(status == 0, json);
+        received.answer.status = status;
+        received.headers = metadata;
+        received
+    }
+
+    /// What a command has printed.
+    pub fn of_command(status: ExitStatus, output: &[u8], errors: &[u8]) -> Self {
+        let mut received = Self::decoded(output, UTF_8);
+        // There is no code after a signal.
+        received.answer.status = status.code().unwrap_or(-1);
+        received.answer.is_success = status.success();
+        received.answer.text += &escaped_utf8(errors);
+        conceal_keys(&received.answer.text[received.length..]);
+        received.is_undecoded |= str::from_utf8(errors).is_err();
+        received.text_form = TextForm::Table;
+        received
+    }
+
+    /// The JSON that a driver reports, or the reason of its failure. The status is that of a command.
+    pub fn of_driver(is_success: bool, text: String) -> Self {
+        conceal_keys(&text);
+        Self {
+            length: text.len(),
+            answer: Answer {
+                status: (!is_success).into(),
+                is_success,
+                value: Value::Null,
+                text,
+            },
+            text_form: TextForm::String,
+            keeps_text: false,
+            was_redirected: false,
+            location: None,
+            target: None,
+            http_status: None,
+            headers: HeaderMap::new(),
+            problem: None,
+            is_undecoded: false,
+            undecoded: Vec::new(),
+            events: None,
+            outdated: None,
+            last_status: None,
+            extent: Extent::Whole,
+            is_declared_json: false,
+        }
+    }
+
+    /// A success with the text of `bytes`. A byte order mark overrides the `declared` encoding.
+    fn decoded(bytes: &[u8], declared: &'static Encoding) -> Self {
+        let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or((declared, 0));
+        let bytes = &bytes[mark..];
+        let (text, is_invalid) = encoding.decode_without_bom_handling(bytes);
+        if !is_invalid {
+            return Self::of_driver(true, text.into_owned());
+        }
+        // Binary data is a text that no value is read from; damaged JSON would lose its values.
+        let is_json = json::check_syntax(&text).is_ok();
+        Self {
+            problem: is_json.then(|| format!("it is not valid {}", encoding.name())),
+            is_undecoded: true,
+            ..Self::of_driver(true, escaped_utf8(bytes))
+        }
+    }
+
+    /// The answer to a call of JSON-RPC: its `result`, or a failure with the code of its `error` as the status.
+    pub fn unwrap_rpc(mut self) -> Result<Self, RequestError> {
+        match rpc::reply(self.body()) {
+            Some(Reply::Result(result)) => {
+                self.answer.text = result.to_owned();
+                self.length = self.answer.text.len();
+            }
+            Some(Reply::Error(code)) => {
+                (self.answer.status, self.answer.is_success) = (code, false);
+                // The filter is for a result.
+                self.problem = Some("it is an error".to_owned());
+            }
+            None if self.answer.is_success => {
+                let text = shortened(self.body().trim(), RPC_CHARS_MAX);
+                return Err(RequestError::Unreadable {
+                    status: self.answer.status,
+                    problem: format!("it is not an answer of JSON-RPC: {text:?}"),
+                });
+            }
+            None => {}
+        }
+        Ok(self)
+    }
+
+    /// The body, or stdout.
+    pub fn body(&self) -> &str {
+        &self.answer.text[..self.length]
+    }
+
+    /// The input of the filter of `request`, if the text is not JSON.
+    pub fn form_for(&self, request: &Request) -> TextForm {
+        if request.is_text {
+            TextForm::String
+        } else {
+            self.text_form
+        }
+    }
+
+    /// Whether it is a success that `request` would accept, as far as that shows without building its value.
+    pub fn is_plain_success(&self, request: &Request) -> bool {
+        self.answer.is_success && request.filter.is_none() && !self.is_broken()
+    }
+
+    /// Whether it is JSON that is damaged or cut off.
+    pub fn is_broken(&self) -> bool {
+        self.problem.is_some() || self.is_declared_json && is_broken_json(self.body())
+    }
+
+    /// Parses or filters the text. An error status is an answer even if that fails.
+    pub async fn read(self, request: &Request, within: Duration) -> Result<Answer, RequestError> {
+        let value = match self.value(request, within).await {
+            Ok(value) => value,
+            Err(error) if self.answer.is_success => return Err(error),
+            Err(_) => json::parse_json(self.body())
+                .or_else(|_| self.value_of_text())
+                .unwrap_or_else(|_| self.body().into()),
+        };
+        Ok(Answer {
+            value,
+            ..self.answer
+        })
+    }
+
+    /// The parsed text, or the result of the filter of `request`.
+    pub async fn value(&self, request: &Request, within: Duration) -> Result<Value, RequestError> {
+        let unreadable = |problem| RequestError::Unreadable {
+            status: self.answer.status,
+            problem,
+        };
+        if let Some(problem) = &self.problem {
+            return Err(unreadable(problem.clone()));
+        }
+        if let Some(filter) = &request.filter {
+            let form = self.form_for(request);
+            let filtered = filter.apply(self.body(), form, within).await;
+            return filtered.map_err(|problem| RequestError::Filter {
+                request: request.text().to_owned(),
+                problem,
+            });
+        }
+        let text = self.body();
+        if request.is_text {
+            return Ok(text.trim().into());
+        }
+        match json::read(text) {
+            Ok(value) => Ok(value),
+            Err(JsonError::Unreadable(problem)) => Err(unreadable(problem)),
+            Err(JsonError::Syntax(error)) if self.is_declared_json && is_broken_json(text) => {
+                Err(unreadable(format!("it is not valid JSON: {error}")))
+            }
+            Err(_) if request.is_for_metrics => Ok(text.into()),
+            Err(_) => self.value_of_text().map_err(unreadable),
+        }
+    }
+
+    fn value_of_text(&self) -> Result<Value, String> {
+        if self.keeps_text {
+            return Ok(self.body().trim().into());
+        }
+        parse_text(self.body())
+    }
+}
+
+/// Whether it begins a list or table that is invalid. Lines of JSON and words such as `OK` are text.
+fn is_broken_json(text: &str) -> bool {
+    let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
+    text.trim_start().starts_with(['{', '[']) && values.next().is_some_and(|it| it.is_err())
+}
+
+/// Writes invalid bytes as `\xff`, so that different bytes give different texts.
+fn escaped_utf8(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(chunk.valid());
+        for byte in chunk.invalid() {
+            let _ = write!(text, "\\x{byte:02x}");
+        }
+    }
+    text
+}
