@@ -26,9 +26,15 @@ pub use node::{
     client::{
         NodeClient, RepeatedRequest, Transport, Unread,
         call::{Call, Ending},
-        response::{Part, Response, Section, collected::Items, searched_in_body},
+        response::{
+            Part, Response, Section, collected::Items, errors::ErrorKind, searched_in_body,
+            streamed::Window,
+        },
         shown::Sent,
-        stream::undeclared::Reuse,
+        stream::{
+            Stream,
+            registry::{Reuse, Streams},
+        },
     },
     driver::renew_drivers,
     evidence::{RequestEvidence, ShellCommand},

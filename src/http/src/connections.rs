@@ -23,9 +23,8 @@ use std::{
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::{
-    Response,
     client::conn::http1::{self, SendRequest},
-    header::{ACCEPT, HOST, HeaderValue, USER_AGENT},
+    header::{ACCEPT, HOST, HeaderMap, HeaderValue, USER_AGENT},
 };
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
@@ -40,10 +39,10 @@ use url::{Host, Position};
 
 use self::socket::Socket;
 use crate::{
-    BodyError, HttpError, body,
+    BodyError, HttpError, OpenResponse,
+    body::Source,
     client::{CONNECTED_WITHIN, accept_gzip},
     departure::{Departure, content_of},
-    events::Listener,
 };
 
 /// How long an unused connection is kept, as in the client. A firewall may have forgotten an older one.
@@ -62,8 +61,6 @@ pub struct Connections {
     /// Those of other protocols, with their keys.
     others: Mutex<VecDeque<(String, Box<dyn Any + Send>)>>,
     pub(crate) departure: Option<Departure>,
-    /// Set on the connections of a single request whose response may be a stream of events.
-    pub listener: Option<Listener>,
 }
 
 /// A request without a complete response.
@@ -77,7 +74,8 @@ pub enum SendError {
     Body(#[from] BodyError),
 }
 
-struct Connection {
+pub(crate) struct Connection {
+    address: SocketAddr,
     sender: SendRequest<Full<Bytes>>,
     /// Reads and writes the socket; `None` when that is closed.
     driver: Option<http1::Connection<TokioIo<Socket>, Full<Bytes>>>,
@@ -101,7 +99,8 @@ impl Connections {
         (url.scheme() == "http").then(|| SocketAddr::new(ip, url.port().unwrap_or(80)))
     }
 
-    /// Sends `request` to `address`, and reads up to `bytes_max` bytes of body. No redirect is followed.
+    /// Sends `request` to `address`, and returns when the head of the response has arrived.
+    /// The body may have up to `bytes_max` bytes. No redirect is followed.
     ///
     /// # Cancel safety
     /// Dropping the future closes the connection, so that no later request gets its response.
@@ -110,7 +109,7 @@ impl Connections {
         address: SocketAddr,
         request: &Request,
         bytes_max: usize,
-    ) -> Result<Response<Vec<u8>>, SendError> {
+    ) -> Result<OpenResponse, SendError> {
         loop {
             let kept = self.take(address).await;
             let idle_for = kept.as_ref().map(|it| it.used.elapsed());
@@ -121,8 +120,8 @@ impl Connections {
             };
             let wire = wire_form(request, self.departing(content_of(request).to_vec()))?;
             let sent = connection.sender.try_send_request(wire);
-            let (head, body) = match connection.drive(sent).await {
-                Ok(response) => response.into_parts(),
+            let response = match connection.drive(sent).await {
+                Ok(response) => response,
                 // The node closed it before a byte was written, so nothing is sent twice.
                 Err(error) if is_kept && error.message().is_some() => continue,
                 Err(error) => {
@@ -135,11 +134,17 @@ impl Connections {
                     return Err(HttpError::of_exchange(error, is_race).into());
                 }
             };
-            let body = body::incoming(&head, body, bytes_max, self.listener.as_ref());
-            let body = connection.drive(body).await?;
-            self.keep(address, connection);
-            return Ok(Response::from_parts(head, body));
+            let response = response.map(|body| Source::Direct(connection, body));
+            return Ok(OpenResponse::on(response, bytes_max)?);
         }
+    }
+
+    /// Keeps the connection of a response that has been read to its end, and returns the headers.
+    pub fn recycle(&self, response: OpenResponse) -> HeaderMap {
+        if let Source::Direct(connection, _) = response.source {
+            self.keep(connection);
+        }
+        response.headers
     }
 
     /// The connection of another protocol that was last kept under `key`.
@@ -181,7 +186,8 @@ impl Connections {
         }
     }
 
-    fn keep(&self, address: SocketAddr, mut connection: Box<Connection>) {
+    fn keep(&self, mut connection: Box<Connection>) {
+        let address = connection.address;
         let (now, mut idle) = (Instant::now(), self.idle.lock());
         if !idle.contains_key(&address) {
             // A node may get a new address at each start.
@@ -200,6 +206,7 @@ impl Connection {
         let parts = http1::handshake(TokioIo::new(Socket(stream))).await;
         let (sender, driver) = parts.map_err(HttpError::of_connection)?;
         Ok(Box::new(Self {
+            address,
             sender,
             driver: Some(driver),
             was_closed_first: false,
@@ -208,7 +215,7 @@ impl Connection {
     }
 
     /// Reads and writes the socket until `work` ends.
-    async fn drive<T>(&mut self, work: impl Future<Output = T>) -> T {
+    pub(crate) async fn drive<T>(&mut self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         let driven = poll_fn(|context| {
             self.poll(context);

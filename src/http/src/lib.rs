@@ -17,16 +17,14 @@ mod client;
 mod connections;
 mod departure;
 mod error;
-mod events;
 mod gateway;
 mod media_type;
-mod messages;
 mod private_tls;
 mod proxy;
 mod rate_limit;
 mod tls;
 
-pub use body::{BodyError, body, body_for, decompressed};
+pub use body::{BodyError, OpenResponse, body, decompressed, gunzip};
 pub use client::{
     accept_gzip, builder, client, client_instead_of, followed_redirect, needs_new_connection,
     on_a_new_connection, unix_client, with_bearer, without_redirects,
@@ -34,9 +32,7 @@ pub use client::{
 pub use connections::{Connections, SendError, connect};
 pub use departure::Departure;
 pub use error::HttpError;
-pub use events::{Event, EventStream, LastWord, Listener};
 pub use gateway::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
 pub use media_type::{is_json, media_type, media_type_in};
-pub use messages::Splitter;
 pub use private_tls::{PrivateTls, TlsConfig, TlsError};
 pub use rate_limit::RateLimit;

@@ -19,18 +19,20 @@ pub use data::{
     worker::DONE_WITHIN,
 };
 pub use request::{
-    HTTP, METRICS, Protocol, Request, RequestKind,
+    HTTP, METRICS, Request,
     answer::Answer,
     condition::{Condition, Incomparable},
     cookies::{CookieJar, conceal_cookies, conceal_quoted, cookie_values, cookies_in, quotes},
     credentials::{conceal_credential, credentials_in, is_authorization},
     error::RequestError,
     error_filter::{ErrorFilter, is_set},
-    events, grpc,
+    grpc,
     guess::{
         Guess, Purpose,
         signs::{Fields, Sign, is_empty, is_error_line, is_only_error, is_outcome, is_page},
     },
+    kind::{Body, Destination, RequestKind},
+    messages,
     payload::{FORM, Field, JSON},
     reader::{NoAnswer, ValueReader, cannot_have, is_shown},
     received::{Extent, Received},
@@ -38,6 +40,6 @@ pub use request::{
     spelling::Spelling,
     split_filter, streams,
     stub_request::{StubRequest, form_decoded, form_fields, header_object},
-    undecoded::Undecoded,
+    undecoded::{self, Undecoded},
     wording,
 };

@@ -8,9 +8,10 @@ pub(crate) mod cookies;
 pub(crate) mod credentials;
 pub(crate) mod error;
 pub(crate) mod error_filter;
-pub mod events;
 pub mod grpc;
 pub(crate) mod guess;
+pub(crate) mod kind;
+pub mod messages;
 pub(crate) mod parts;
 pub(crate) mod payload;
 pub(crate) mod reader;
@@ -19,25 +20,19 @@ pub mod rpc;
 pub(crate) mod spelling;
 pub mod streams;
 pub(crate) mod stub_request;
-pub(crate) mod undecoded;
+pub mod undecoded;
 pub mod wording;
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use reqwest::Method;
 use trellis_domain::KindName;
 
 use crate::{
     data::{self, filter::Filter},
     request::{
         answer::Answer,
-        cookies::CookieJar,
         guess::signs::{Fields, is_outcome},
-        payload::Payload,
+        kind::{Body, RequestKind},
     },
 };
 
@@ -45,8 +40,6 @@ use crate::{
 pub const HTTP: &str = "http";
 /// The port with the metrics, if a node has it.
 pub const METRICS: &str = "metrics";
-/// The methods of requests.
-const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
 /// An HTTP request to a node, or a command that is run against it. Its texts may be templates.
 #[derive(Debug, Clone)]
@@ -54,14 +47,10 @@ pub struct Request {
     #[doc(hidden)]
     pub kind: RequestKind,
     #[doc(hidden)]
-    pub protocol: Protocol,
-    #[doc(hidden)]
     pub filter: Option<Arc<Filter>>,
     /// Whether the values that its templates insert are escaped.
     #[doc(hidden)]
     pub escapes: bool,
-    #[doc(hidden)]
-    pub follows_redirects: bool,
     /// The status or exit code that the user expects. No guess overrules it.
     #[doc(hidden)]
     pub expected: Option<i32>,
@@ -80,22 +69,9 @@ pub struct Request {
     /// Its own time limit, which replaces that of the caller.
     #[doc(hidden)]
     pub answer_within: Option<Duration>,
-    /// The standard input of a command.
-    #[doc(hidden)]
-    pub input: Option<String>,
-    /// A form or a file in place of the body.
-    #[doc(hidden)]
-    pub payload: Option<Arc<Payload>>,
-    #[doc(hidden)]
-    pub cookies: Option<Arc<CookieJar>>,
-    /// The call in its body, if it is JSON-RPC.
-    #[doc(hidden)]
-    pub rpc: Option<rpc::Call>,
+    /// Set if the request is known to be a stream before it is sent.
     #[doc(hidden)]
     pub stream: Option<streams::Streaming>,
-    /// The streams of its scenario. Only the request of a step has them.
-    #[doc(hidden)]
-    pub open: Weak<streams::OpenStreams>,
     /// Set if it has a name in a file with kinds.
     variants: Option<Box<Variants>>,
     text: String,
@@ -107,39 +83,6 @@ struct Variants {
     /// Such as `the watch "status"`.
     name: String,
     by_kind: Vec<(Option<KindName>, Request)>,
-}
-
-/// What a request to a port speaks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Protocol {
-    /// HTTP. A command has this too.
-    Plain,
-    /// A WebSocket, whose body is a message.
-    Socket,
-    /// gRPC, whose path is the method.
-    Grpc,
-}
-
-/// What a request sends, and to whom.
-#[derive(Debug, Clone)]
-pub enum RequestKind {
-    /// A request to a port of the node.
-    Http {
-        /// Such as `GET`.
-        method: Method,
-        /// The name of the port.
-        port: String,
-        /// With its query.
-        path: String,
-        /// By their names.
-        headers: BTreeMap<String, String>,
-        /// `None` also for a form or a file.
-        body: Option<String>,
-    },
-    /// A local program with its arguments, run without a shell.
-    Command(String),
-    /// The name of a value that the driver of `[client]` reports.
-    Driver(String),
 }
 
 impl Request {
@@ -158,64 +101,9 @@ impl Request {
             Some((call, filter)) => (call.trim(), Some(Arc::new(Filter::new(filter.trim())?))),
             None => (text.trim(), None),
         };
-        let (first, rest) = call.split_once(' ').unwrap_or((call, ""));
-        let rest = rest.trim();
-        let invalid = || {
-            format!(
-                "{call:?} is neither a request such as `GET /health`, `GET admin:/health`, `rpc METHOD`, `ws /feed` or `grpc SERVICE/METHOD` nor a command such as `run check --now`"
-            )
-        };
-        let http = |method, port, path: &str, body| RequestKind::Http {
-            method,
-            port: data::fill_text(port),
-            path: path.to_owned(),
-            headers: BTreeMap::new(),
-            body,
-        };
-        let mut rpc = None;
-        let kind = match first {
-            "rpc" => {
-                let (port, path, call) = rpc::Call::parse(rest)?;
-                http(Method::POST, port, path, Some(rpc.insert(call).body()))
-            }
-            "run" if !rest.is_empty() => {
-                data::escape::check_operators(rest)?;
-                RequestKind::Command(rest.to_owned())
-            }
-            "driver" => {
-                let is_letter = |c: char| c.is_alphanumeric() || "_-".contains(c);
-                if rest.is_empty() || !rest.chars().all(is_letter) {
-                    return Err(format!(
-                        "{call:?} does not name one value; expected a word, as in `driver status`"
-                    ));
-                }
-                RequestKind::Driver(rest.to_owned())
-            }
-            "grpc" => {
-                let (port, path) = grpc::parse(rest)?;
-                http(Method::POST, port, &path, None)
-            }
-            _ if first == "ws" || METHODS.contains(&first) => {
-                let (port, path) = rest.split_at(path_start(rest).ok_or_else(invalid)?);
-                let port = match port.strip_suffix(':') {
-                    Some(port) if !port.is_empty() => port,
-                    None if port.is_empty() => HTTP,
-                    _ => return Err(invalid()),
-                };
-                let method = first.replace("ws", "GET").parse().map_err(|_| invalid())?;
-                http(method, port, path, None)
-            }
-            _ => return Err(invalid()),
-        };
-        let protocol = match first {
-            "ws" => Protocol::Socket,
-            "grpc" => Protocol::Grpc,
-            _ => Protocol::Plain,
-        };
+        let kind = RequestKind::parse(call)?;
         Ok(Self {
-            protocol,
-            escapes: rpc.is_some(),
-            rpc,
+            escapes: matches!(kind, RequestKind::JsonRpc { .. }),
             ..Self::new(kind, filter, text.trim())
         })
     }
@@ -223,22 +111,15 @@ impl Request {
     fn new(kind: RequestKind, filter: Option<Arc<Filter>>, text: &str) -> Self {
         Self {
             kind,
-            protocol: Protocol::Plain,
             filter,
             escapes: false,
-            follows_redirects: true,
             expected: None,
             is_for_metrics: false,
             finds_metrics_port: false,
             is_bare_probe: false,
             is_text: false,
             answer_within: None,
-            input: None,
-            payload: None,
-            cookies: None,
-            rpc: None,
             stream: None,
-            open: Weak::new(),
             variants: None,
             text: data::fill_text(text),
         }
@@ -328,15 +209,21 @@ impl Request {
     /// The same request for a caller that expects `status`. An expected redirect is not followed.
     #[must_use]
     pub fn expecting(self, status: i32) -> Self {
-        self.changed(|it| {
-            it.follows_redirects = !(300..400).contains(&status);
-            it.expected = Some(status);
-        })
+        self.changed(|it| it.expected = Some(status))
+    }
+
+    /// Whether redirects are followed. A caller that expects a redirect wants to see it.
+    #[doc(hidden)]
+    pub fn follows_redirects(&self) -> bool {
+        !matches!(self.expected, Some(300..400))
     }
 
     /// A command, with its arguments. Only its exit code says whether it has succeeded.
     pub fn command(text: &str) -> Self {
-        let kind = RequestKind::Command(text.to_owned());
+        let kind = RequestKind::Command {
+            line: text.to_owned(),
+            input: None,
+        };
         Self::new(kind, None, &format!("run {text}")).expecting(0)
     }
 
@@ -344,24 +231,7 @@ impl Request {
     #[must_use]
     pub fn with_body(self, text: impl Into<String>) -> Self {
         let text = text.into();
-        self.changed(|it| it.set_body(&text))
-    }
-
-    fn set_body(&mut self, text: &str) {
-        let text = Some(text.to_owned());
-        match &mut self.kind {
-            RequestKind::Http { body, .. } => {
-                if let Some(call) = &mut self.rpc {
-                    call.params = text;
-                    *body = Some(call.body());
-                } else {
-                    *body = text;
-                    self.payload = None;
-                }
-            }
-            RequestKind::Command(_) => self.input = text,
-            RequestKind::Driver(_) => {}
-        }
+        self.changed(|it| it.kind.set_body(Body::Text(text.clone())))
     }
 
     /// A copy whose [`templates`](Self::templates) are changed.
@@ -369,22 +239,7 @@ impl Request {
     #[must_use]
     pub fn with_templates(&self, change: impl FnMut(&mut String)) -> Self {
         let mut copy = self.clone();
-        match &mut copy.kind {
-            RequestKind::Http {
-                path,
-                headers,
-                body,
-                ..
-            } => {
-                let more = headers.values_mut().chain(body);
-                std::iter::once(path).chain(more).for_each(change);
-            }
-            RequestKind::Command(command) => {
-                let texts = std::iter::once(command).chain(&mut copy.input);
-                texts.for_each(change);
-            }
-            RequestKind::Driver(_) => {}
-        }
+        copy.kind.change_templates(change);
         copy
     }
 
@@ -392,16 +247,17 @@ impl Request {
     #[must_use]
     pub fn with_headers(self, more: BTreeMap<String, String>) -> Self {
         self.changed(|it| {
-            if let RequestKind::Http { headers, .. } = &mut it.kind {
-                headers.retain(|name, _| !more.keys().any(|it| it.eq_ignore_ascii_case(name)));
-                headers.extend(more.clone());
+            if let Some(to) = it.kind.destination_mut() {
+                to.headers
+                    .retain(|name, _| !more.keys().any(|it| it.eq_ignore_ascii_case(name)));
+                to.headers.extend(more.clone());
             }
         })
     }
 
     /// Whether it is `rpc` with parameters, which a body would replace.
     pub fn has_params(&self) -> bool {
-        self.rpc.as_ref().is_some_and(|it| it.params.is_some())
+        matches!(&self.kind, RequestKind::JsonRpc { call, .. } if call.params.is_some())
     }
 
     /// Whether a jq filter selects from its answer.
@@ -413,51 +269,45 @@ impl Request {
     #[doc(hidden)]
     pub fn is_repeatable(&self) -> bool {
         self.forms().all(|it| match &it.kind {
-            RequestKind::Http { method, .. } => {
-                method == "GET" || method == "HEAD" || it.protocol == Protocol::Grpc
-            }
-            RequestKind::Command(_) | RequestKind::Driver(_) => true,
+            RequestKind::Http { method, .. } => method == "GET" || method == "HEAD",
+            RequestKind::JsonRpc { .. } => false,
+            _ => true,
         })
     }
 
-    /// Whether it speaks `protocol` to any kind of node.
+    /// Whether it is a gRPC call for any kind of node.
     #[doc(hidden)]
-    pub fn speaks(&self, protocol: Protocol) -> bool {
-        self.forms().any(|it| it.protocol == protocol)
+    pub fn is_grpc(&self) -> bool {
+        self.forms()
+            .any(|it| matches!(it.kind, RequestKind::Grpc { .. }))
+    }
+
+    /// Whether it opens a WebSocket for any kind of node.
+    #[doc(hidden)]
+    pub fn is_websocket(&self) -> bool {
+        self.forms()
+            .any(|it| matches!(it.kind, RequestKind::WebSocket { .. }))
     }
 
     /// The name of its port; `None` for a command.
     #[doc(hidden)]
     pub fn port(&self) -> Option<&str> {
+        self.kind.destination().map(|to| to.port.as_str())
+    }
+
+    /// The standard input, if it is a command.
+    #[doc(hidden)]
+    pub fn input(&self) -> Option<&String> {
         match &self.kind {
-            RequestKind::Http { port, .. } => Some(port),
-            RequestKind::Command(_) | RequestKind::Driver(_) => None,
+            RequestKind::Command { input, .. } => input.as_ref(),
+            _ => None,
         }
     }
 
     /// Every text that may be a template.
     #[doc(hidden)]
     pub fn templates(&self) -> Vec<&str> {
-        match &self.kind {
-            RequestKind::Http {
-                path,
-                headers,
-                body,
-                ..
-            } => {
-                let fields = self.payload.iter().flat_map(|it| it.templates());
-                let more = headers.values().chain(body).chain(fields);
-                std::iter::once(path)
-                    .chain(more)
-                    .map(String::as_str)
-                    .collect()
-            }
-            RequestKind::Command(command) => {
-                let texts = std::iter::once(command).chain(&self.input);
-                texts.map(String::as_str).collect()
-            }
-            RequestKind::Driver(name) => vec![name],
-        }
+        self.kind.templates()
     }
 
     /// The source text.
@@ -468,17 +318,11 @@ impl Request {
     /// Its identity: text, headers, body, and how the answer is read.
     #[doc(hidden)]
     pub fn key(&self) -> String {
-        let reading = (self.follows_redirects, self.is_for_metrics, self.is_text);
-        let extras = (
-            self.payload.as_ref().map(Arc::as_ptr),
-            self.cookies.is_some(),
-        );
         let options = (
-            reading,
-            extras,
+            self.is_for_metrics,
+            self.is_text,
             self.expected,
             self.answer_within,
-            &self.input,
             self.stream.as_ref().map(|it| &it.message),
             // Its text abridges long values.
             self.filter.as_ref().map(|it| &it.code().text),
@@ -487,20 +331,6 @@ impl Request {
         let variants: Vec<_> = variants.map(|(kind, it)| (kind, it.key())).collect();
         format!("{} {:?} {options:?} {variants:?}", self.text, self.kind)
     }
-}
-
-/// Where the path of `admin:/health` begins. A recorded link may stand for it, as in `{{ location }}`.
-fn path_start(target: &str) -> Option<usize> {
-    let slash = target.find('/');
-    let head = &target[..slash.unwrap_or(target.len())];
-    // A colon in a parameter after the link, as in `&digest=sha256:5f`, does not end the name of a port.
-    if data::begins_with_value(head) && !head.ends_with(':') {
-        return Some(0);
-    }
-    let after_port = head.find(':').map_or(0, |colon| colon + 1);
-    data::begins_with_value(&head[after_port..])
-        .then_some(after_port)
-        .or(slash)
 }
 
 /// Splits at the first ` | ` that is neither a filter of a template, as in `{{ key | base64 }}`, nor within the quotes of a command or of parameters.

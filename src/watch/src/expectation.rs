@@ -5,13 +5,17 @@ mod streams;
 use std::{
     collections::BTreeMap,
     fmt,
-    sync::atomic::{AtomicBool, Ordering},
+    sync::{
+        OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
 use parking_lot::Mutex;
 use readable::shortened;
-use trellis_apps::{Call, NodeClient, Response, Section};
+use tokio::sync::Notify;
+use trellis_apps::{Call, ErrorKind, NodeClient, Response, Section, Streams, Window};
 use trellis_clock::{Instant, sleep};
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_requests::{Answer, Condition, Request, RequestError, is_outcome, is_set, json};
@@ -37,16 +41,36 @@ pub struct Expectation {
     needs_denials: bool,
     /// Whether it must hold for a period, so that the messages of an open stream are all of that period.
     is_lasting: bool,
+    /// Whether the assertion is false as soon as one node meets the condition, as with `no node`.
+    is_forbidden: bool,
+    /// Whether a poll of a stream only has to read the messages that are new since the last poll.
+    reads_only_new: bool,
+    scope: OnceLock<Scope>,
     /// Until a response has had the value, its name may be misspelt.
     was_reported: AtomicBool,
     /// The last request to each node.
     polled: Mutex<BTreeMap<NodeName, Polled>>,
+    /// The last request to each node, whatever its result was.
+    calls: Mutex<BTreeMap<NodeName, Call>>,
     /// The last response that has met it.
     met_by: Mutex<Option<Polled>>,
     /// They stay open between polls, so that no event is missed.
     streams: Mutex<BTreeMap<NodeName, Followed>>,
     /// The results that no further poll can change: a stream has had the text, or is too large.
     settled: Mutex<BTreeMap<NodeName, Outcome>>,
+    /// Signals each new entry of `settled`.
+    has_settled: Notify,
+}
+
+/// What the scenario of an assertion adds to it.
+#[derive(Default)]
+pub struct Scope {
+    /// The streams that the scenario has opened.
+    pub streams: Streams,
+    /// The steps whose effects the assertion is about, if there are any.
+    pub window: Option<Window>,
+    /// Whether a later step reads the response, and so could assert an error in it.
+    pub is_read_later: bool,
 }
 
 /// The result of a poll.
@@ -71,10 +95,20 @@ impl Expectation {
     pub(super) fn new(condition: Option<Condition>, nodes: &Quantifier) -> Self {
         Self {
             needs_denials: condition.is_some() && matches!(nodes, Quantifier::Exactly(_)),
+            is_forbidden: matches!(
+                nodes,
+                Quantifier::No | Quantifier::Exactly(0) | Quantifier::AtMost(0)
+            ),
+            reads_only_new: condition.as_ref().is_some_and(|it| {
+                Section::of(&it.value) == Some(Section::Body) && it.looks_for_one_message()
+            }),
+            scope: OnceLock::new(),
+            has_settled: Notify::new(),
             condition,
             is_lasting: false,
             was_reported: AtomicBool::new(false),
             polled: Mutex::default(),
+            calls: Mutex::default(),
             met_by: Mutex::default(),
             streams: Mutex::default(),
             settled: Mutex::default(),
@@ -91,6 +125,15 @@ impl Expectation {
             ),
             ..Self::new(Some(condition), nodes)
         }
+    }
+
+    /// Places it in a scenario. Call this before the first poll.
+    pub fn set_scope(&self, scope: Scope) {
+        self.scope.get_or_init(|| scope);
+    }
+
+    fn scope(&self) -> &Scope {
+        self.scope.get_or_init(Scope::default)
     }
 
     /// The last request whose response has met it.
@@ -114,9 +157,10 @@ impl Expectation {
         let open = self.streams.lock().remove(node);
         let mut followed = match open {
             Some(open) => open,
-            None => Followed::new(client, reading, self.reuse(&reading.request))?,
+            None => self.follow(client, reading)?,
         };
         let call = followed.call.clone();
+        self.calls.lock().insert(node.clone(), call.clone());
         let begun = Instant::now();
         // The wait may end before any response.
         self.polled
@@ -139,10 +183,10 @@ impl Expectation {
         };
         match ended {
             None => self.judge_open(followed, begun).await,
-            Some(Err(error @ (RequestError::Body(_) | RequestError::StreamEnded(_)))) => {
+            Some(Err(error @ (RequestError::Disconnected(_) | RequestError::StreamEnded(_)))) => {
                 self.judge_cut(&call, begun, error).await
             }
-            Some(Ok(_)) if self.is_lasting && call.event_count().is_some() => {
+            Some(Ok(_)) if self.is_lasting && call.message_count().is_some() => {
                 let end = RequestError::StreamEnded("the node has ended its response".to_owned());
                 self.judge_cut(&call, begun, end).await
             }
@@ -215,12 +259,6 @@ impl Expectation {
         })
     }
 
-    /// Whether `response` is a declared error, and the condition is about a field beside that error.
-    pub fn overlooks_error(&self, response: &Response) -> bool {
-        let field = self.condition.as_ref().and_then(top_field);
-        is_declared_error(response) && field.is_some_and(|it| !tells_of_error(it, response))
-    }
-
     fn test_filter(&self, response: &Response) -> Tested {
         let request = &response.request;
         let answer = &response.answer;
@@ -258,16 +296,35 @@ impl Expectation {
         if section == Some(Section::Body) && (hides_error || !counts(condition, found, response)) {
             return self.failed(response);
         }
-        let shown =
-            found.map(|it| response.masked_part(value, &json::shown_up_to(it, TRACED_CHARS_MAX)));
-        *traced = json::Value::String(shown.unwrap_or_else(|| "missing".to_owned()));
+        let holds = response.meets(condition, found);
+        // An error may be temporary, so the wait only ends at one that some step asserts.
+        let has_error = matches!(
+            response.error_kind(),
+            Some(ErrorKind::Declared | ErrorKind::JsonRpc)
+        );
+        if holds && has_error && !response.is_error_at(value, &part) && !self.scope().is_read_later
+        {
+            return self.failed(response);
+        }
+        *traced = json::Value::String(response.shown_part(value, found, TRACED_CHARS_MAX));
         let seen = format!(
             "{value} is {}",
             response.shown_part(value, found, SHOWN_CHARS_MAX)
         );
-        let gap = response.doubt_of_connection();
-        let gap = gap.filter(|_| !response.meets(condition, found));
-        if let Some(doubt) = part.doubt.or(gap) {
+        let gap = if holds {
+            None
+        } else {
+            response.doubt_of_connection()
+        };
+        if let Some(doubt) = part.unknown.or(part.doubt).or(gap) {
+            return unknown(format!("{seen}; {doubt}"));
+        }
+        if holds
+            && section == Some(Section::Body)
+            && !self.is_lasting
+            && let Some(window) = &self.scope().window
+            && let Some(doubt) = response.doubt_of_window(condition, window).await
+        {
             return unknown(format!("{seen}; {doubt}"));
         }
         let was_reported = self

@@ -22,7 +22,7 @@ mod watcher;
 
 pub use awaited::Awaited;
 pub use claim::{Claim, Comparison};
-pub use expectation::{Expectation, Polled};
+pub use expectation::{Expectation, Polled, Scope};
 pub use logs::{
     LogMarks, LogSearch,
     count::{MatchingLines, matching_lines},

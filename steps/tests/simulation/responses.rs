@@ -153,6 +153,7 @@ fn a_wait_can_expect_a_declared_error_but_not_its_empty_fields() {
     ] {
         let steps = format!(
             "Then NODE_1 answers GET /it with {condition} within 2 seconds
+            And the answer has /error
             And the answer does not contain 'password'"
         );
         check("error = '.error'", [FAILED_JOB; 2], &steps, expected);
@@ -160,16 +161,114 @@ fn a_wait_can_expect_a_declared_error_but_not_its_empty_fields() {
 }
 
 #[test]
-fn a_note_says_when_a_declared_error_meets_a_wait_that_is_not_about_it() {
-    for (body, condition, notes) in [
-        (FAILED_JOB, "/id = 7", 1),
-        (FAILED_JOB, "/error containing disk", 0),
-        (HEALTHY, "/role = leader", 0),
+fn a_declared_error_is_only_read_by_an_assertion_about_the_error() {
+    for (assertion, expected) in [
+        ("the answer has /error containing disk", Pass),
+        (r#"the answer has `.error == "no disk"`"#, Pass),
+        ("the answer contains 'no disk'", Pass),
+        (
+            "the answer includes:\n```\n{\"error\": \"no disk\"}\n```",
+            Pass,
+        ),
+        ("the answer has /id", Violation),
+        ("the answer has `.id == 7`", Violation),
+        ("the answer has status = 200", Violation),
+        ("the answer contains 'failed'", Violation),
+        ("the answer includes:\n```\n{\"id\": 7}\n```", Violation),
+        ("the header 'x-cache' of the answer is 'miss'", Violation),
+        ("I record /id of the answer as 'job'", Violation),
     ] {
-        let step = format!("Then NODE_1 answers GET /it with {condition} within 2 seconds");
-        let events = check("error = '.error'", [body; 2], &step, Pass).events;
-        let is_note = |it: &&String| it.contains("calls an error");
-        assert_eq!(events.iter().filter(is_note).count(), notes, "{events:?}");
+        for first in [
+            SEND,
+            "Then NODE_1 answers GET /it with /id = 7 within 2 seconds",
+        ] {
+            let steps = format!("{first}\n* {assertion}");
+            let outcome = check("error = '.error'", [FAILED_JOB; 2], &steps, expected);
+            assert_eq!(
+                outcome.message.contains("no disk"),
+                expected == Violation,
+                "{steps}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_nested_error_is_not_read_by_a_field_beside_it() {
+    const NESTED: &str = r#"{"job": {"id": 7, "error": "no disk"}}"#;
+    for (pointer, expected) in [("/job/error", Pass), ("/job/id", Violation)] {
+        let steps = format!("{SEND}\nThen the answer has {pointer}");
+        check("error = '.job.error'", [NESTED; 2], &steps, expected);
+    }
+}
+
+#[test]
+fn a_wait_does_not_end_at_a_declared_error_that_no_step_reads() {
+    for (assertion, expected) in [
+        (
+            "NODE_1 answers GET /it with /error containing disk within 2 seconds",
+            Pass,
+        ),
+        (
+            "NODE_1 answers GET /it with /id = 7 within 2 seconds",
+            Violation,
+        ),
+        (
+            "every node answers GET /it with /id = 7 within 2 seconds",
+            Violation,
+        ),
+        (
+            "for 1 second, NODE_1 answers GET /it with /id = 7",
+            Violation,
+        ),
+    ] {
+        check(
+            "error = '.error'",
+            [FAILED_JOB; 2],
+            &format!("Then {assertion}"),
+            expected,
+        );
+    }
+    let steps =
+        "Given a cluster of 1 node\nThen NODE_1 answers GET /it with /id = 7 within 9 seconds";
+    let mut bodies = [FAILED_JOB; 3].into_iter();
+    let outcome = play(steps, "error = '.error'", move |request| {
+        match &*request.path {
+            "/it" => Response::ok(bodies.next().unwrap_or(r#"{"id": 7}"#)),
+            _ => Response::ok("OK"),
+        }
+    });
+    assert_eq!(outcome.verdict, Pass, "{}", outcome.message);
+}
+
+#[test]
+fn an_error_status_fails_unless_a_step_asserts_it_before_the_next_request() {
+    for (rest, expected) in [
+        ("Then the answer has status = 404", Pass),
+        (
+            "Then the answer contains 'such'\nAnd the answer has:\n| status >= 400 |",
+            Pass,
+        ),
+        ("", Violation),
+        ("Then the answer has status = 403", Violation),
+        ("Then the answer has /code = 7", Violation),
+        ("Then the answer does not contain 'password'", Violation),
+        (
+            "And I send GET /ready to NODE_1\nThen the answer has status = 200",
+            Violation,
+        ),
+    ] {
+        let steps = format!("Given a cluster of 1 node\n{SEND}\n{rest}");
+        let outcome = play(&steps, "", |request| match &*request.path {
+            "/it" => Response::new(404, r#"{"code": 7, "text": "no such user"}"#),
+            _ => Response::ok("OK"),
+        });
+        assert_eq!(outcome.verdict, expected, "{rest}: {}", outcome.message);
+        assert_eq!(
+            outcome.message.contains("404"),
+            expected == Violation,
+            "{rest}"
+        );
     }
 }
 

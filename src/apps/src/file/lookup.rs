@@ -9,7 +9,7 @@ use std::{
 
 use trellis_bootstrap::Transport;
 use trellis_requests::{
-    METRICS, Protocol, Request, RequestKind, ValueRef, data,
+    METRICS, Request, RequestKind, ValueRef, data,
     grpc::{self, Schema},
     template,
 };
@@ -37,10 +37,10 @@ fn check_body(path: &Path) -> Result<(), String> {
 
 /// Refuses a gRPC method that its service in `protos` lacks, and any in a build without gRPC.
 pub(super) fn check_method(request: &Request, protos: Option<&dyn Schema>) -> Result<(), String> {
-    let (Protocol::Grpc, RequestKind::Http { path, .. }) = (request.protocol, &request.kind) else {
+    let RequestKind::Grpc { to, .. } = &request.kind else {
         return Ok(());
     };
-    let found = grpc::client().and_then(|_| protos.map_or(Ok(None), |it| it.method(path)));
+    let found = grpc::client().and_then(|_| protos.map_or(Ok(None), |it| it.method(&to.path)));
     found.map(drop).map_err(|error| error.to_string())
 }
 
@@ -125,6 +125,19 @@ impl AppFile {
                 self.name
             )
         })
+    }
+
+    /// Whether `request` is known to be a stream before any node runs.
+    ///
+    /// Undeclared server-sent events, and gRPC methods that only reflection describes, are not.
+    #[doc(hidden)]
+    pub fn is_known_stream(&self, request: &Request) -> bool {
+        if let RequestKind::Grpc { to, .. } = &request.kind
+            && let Some(Ok(Some(method))) = self.protos.as_ref().map(|it| it.method(&to.path))
+        {
+            return method.takes_stream() || method.gives_stream();
+        }
+        request.is_stream() || request.is_websocket()
     }
 
     /// Like [`AppFile::request`], for a request that is polled.

@@ -36,8 +36,8 @@ pub(super) use redirect::Unfollowed;
 pub use repeated::{RepeatedRequest, Unread};
 pub(super) use trellis_requests::Purpose;
 use trellis_requests::{
-    Answer, Escape, Protocol, Received, Request, RequestError, RequestKind, SEQUENCE, Spelling,
-    ValueRef, Variables, data, escape, is_outcome, json, template,
+    Answer, Escape, Received, Request, RequestError, RequestKind, SEQUENCE, Spelling, ValueRef,
+    Variables, data, escape, is_outcome, json, template, undecoded,
 };
 
 use crate::{
@@ -116,7 +116,7 @@ impl NodeClient {
     /// `request` as it is sent to this node, for messages. The path of a request stays a template, because it may have a secret.
     pub fn rendered(&self, request: &Request, variables: &Variables) -> String {
         let request = self.own(request).unwrap_or(request);
-        let RequestKind::Command(command) = &request.kind else {
+        let RequestKind::Command { line: command, .. } = &request.kind else {
             return request.text().to_owned();
         };
         let escape = escaping(request, Escape::Argument);
@@ -246,6 +246,12 @@ impl NodeClient {
         if let Some(spelling) = spelling {
             Box::pin(spelling.learn_from(request, own, &received, within)).await;
         }
+        if purpose == Purpose::Watch
+            && let Some(filter) = &own.filter
+            && let Some(doubt) = undecoded::doubt_of_filter(&received.undecoded, filter.code())
+        {
+            return Err(RequestError::Unknown(doubt));
+        }
         received.keeps_text = matches!(purpose, Purpose::Watch | Purpose::Ready);
         received.read(own, within).await
     }
@@ -341,16 +347,14 @@ impl NodeClient {
                 problem: template::explain(&error),
             })
         };
-        let command = match &request.kind {
-            RequestKind::Command(command) => command,
+        let (line, input) = match &request.kind {
+            RequestKind::Command { line, input } => (line, input),
             RequestKind::Driver(name) => return Ok(Rendered::Driver(name.clone())),
-            RequestKind::Http { .. } => {
-                return Ok(Rendered::Http(self.http_request(request, &render)?.into()));
-            }
+            _ => return Ok(Rendered::Http(self.http_request(request, &render)?.into())),
         };
-        let input = request.input.as_ref().map(|it| render(it, Escape::Nothing));
+        let input = input.as_ref().map(|it| render(it, Escape::Nothing));
         let input = input.transpose()?.map(|it| data::fill_text(&it));
-        Ok(Rendered::Command(render(command, Escape::Argument)?, input))
+        Ok(Rendered::Command(render(line, Escape::Argument)?, input))
     }
 
     async fn send_rendered(
@@ -366,14 +370,14 @@ impl NodeClient {
         let within = request.answer_within.unwrap_or(within);
         // Boxed, because the futures are large: callers would copy them, and the compiler would check them again for each.
         let answer: BoxFuture<_> = match rendered {
-            Rendered::Http(http) => match request.protocol {
-                Protocol::Plain => Box::pin(self.exchange(request, http, route)),
-                Protocol::Grpc => Box::pin(self.call_method(http, route)),
-                Protocol::Socket => {
+            Rendered::Http(http) => match request.kind {
+                RequestKind::Grpc { .. } => Box::pin(self.call_method(http, route)),
+                RequestKind::WebSocket { .. } => {
                     let replied: BoxFuture<_> =
                         Box::pin(self.exchange_message(request, http, route, within));
                     return replied.await;
                 }
+                _ => Box::pin(self.exchange_whole(request, http, route)),
             },
             Rendered::Driver(name) => {
                 let watched: BoxFuture<_> = Box::pin(self.watch_by_driver(name, within));
@@ -385,7 +389,7 @@ impl NodeClient {
         };
         let answer = timeout(within, answer).await;
         let received = answer.map_err(|_| RequestError::TimedOut(within))??;
-        if request.rpc.is_some() {
+        if matches!(request.kind, RequestKind::JsonRpc { .. }) {
             return received.unwrap_rpc();
         }
         Ok(received)

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use trellis_clock::timeout;
 use trellis_requests::{
-    BYTES_MAX, Filled, HTTP, Received, RequestError, StubRequest, conceal_credential,
+    BYTES_MAX, Filled, HTTP, Received, RequestError, StubRequest, Undecoded, conceal_credential,
     header_object, json,
 };
 
@@ -149,12 +149,18 @@ impl StubClient {
     fn answer_of(&self, request: StubRequest, counted: &Value) -> Response {
         let fields = request.fields();
         let mut received = Received::of_driver(true, fields.json_with(counted));
-        received.is_undecoded = fields.is_undecoded;
+        if fields.is_undecoded {
+            let reason = "the request has bytes that are invalid in their encoding";
+            received.undecoded.push(Undecoded::bytes("", reason));
+        }
         received.answer.status = 200;
         received.headers = fields.headers;
-        let unparsed = |why| Gap::Unparsed(format!("cannot read /body: {why}"));
+        let unparsed = |why| Some(Gap::Unparsed(format!("cannot read /body: {why}")));
         let body = match &fields.body {
-            Err(why) => Err(Gap::Unread(why.clone())),
+            Err(why) => {
+                received.undecoded.push(Undecoded::value("/body", why));
+                Err(None)
+            }
             Ok(_) if fields.is_broken => Err(unparsed("it is not valid JSON".to_owned())),
             Ok(body) => json::parse_json(body).map_err(unparsed),
         };
@@ -165,7 +171,10 @@ impl StubClient {
         let mut all: json::Map = known
             .map(|(name, it)| (name.clone(), it.clone().into()))
             .collect();
-        let gap = body.map(|body| all.insert("body".to_owned(), body)).err();
+        let gap = body
+            .map(|body| all.insert("body".to_owned(), body))
+            .err()
+            .flatten();
         Response::composed(self.0.clone(), "has received", received, all.into()).with_gap(gap)
     }
 

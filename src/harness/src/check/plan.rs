@@ -20,6 +20,7 @@ mod overrides;
 mod ports;
 mod snapshots;
 mod sources;
+mod streams;
 mod subjects;
 
 use std::{borrow::Cow, rc::Rc};
@@ -72,6 +73,7 @@ struct Planner<'a> {
     /// The number of the current step, from 1.
     step_number: u64,
     answers: answers::Answers,
+    streams: streams::PlannedStreams,
     /// The programs that it needs and that this machine lacks.
     lacks: Vec<Program>,
     /// A step is undefined or malformed, so there may be unknown nodes.
@@ -115,6 +117,7 @@ pub(crate) fn plan(
         names: Names::default(),
         step_number: 0,
         answers: answers::Answers::default(),
+        streams: streams::PlannedStreams::default(),
         lacks: Vec::new(),
         uncertain: false,
         origin: None,
@@ -232,7 +235,8 @@ impl Planner<'_> {
             // It may cut the power without having declared that.
             self.plan.loses_writes = true;
             self.cluster.kinds.clear();
-            self.answers.forget_wait();
+            self.follow_custom_step();
+            self.streams.is_unknown = true;
             self.unread_damage.clear();
             self.follow_snapshot(SnapshotEffect::Unknown, step);
         }
@@ -383,7 +387,11 @@ impl Planner<'_> {
             Effect::Reads(reads) => self.check_reads(&reads, step),
             Effect::Recalls(kind, name) => self.recall(kind, &name, step),
             // `follow_step` has handled these, together with the other effects of their step.
-            Effect::Ends(_) | Effect::ReadsAbsence(_) | Effect::Claims(_) | Effect::Isolates => {}
+            Effect::Ends(_)
+            | Effect::ReadsAbsence(_)
+            | Effect::Claims(_)
+            | Effect::DeniesMessages(_)
+            | Effect::Isolates => {}
             Effect::AllowsAlarms => self.plan.last_allowance = self.step_number,
             Effect::ChoosesVictim => {
                 self.cluster.has_victim = true;
@@ -398,6 +406,7 @@ impl Planner<'_> {
             Effect::GetsAnswer => self.answers.get(self.step_number),
             Effect::SkipsAnswer => self.answers.skip(step),
             Effect::ReadsAnswer => self.read_answer(step),
+            Effect::AssertsStatus => self.assert_status(),
             Effect::RecordsPart(name, value) => self.record_part(name, value),
             Effect::Conceals(name) => self.conceal(&name),
             Effect::Authorizes(credential) => self.authorize(&credential),

@@ -164,6 +164,12 @@ pub enum Effect {
     /// Reads the last answer.
     #[doc(hidden)]
     ReadsAnswer,
+    /// Asserts the status of the last answer.
+    #[doc(hidden)]
+    AssertsStatus,
+    /// Asserts that the stream of this request lacks certain messages.
+    #[doc(hidden)]
+    DeniesMessages(String),
     /// Records this value of the last answer under a name.
     #[doc(hidden)]
     RecordsPart(String, ValueText),

@@ -6,7 +6,7 @@ use std::{convert::Infallible, fmt, num::ParseIntError, ops::Deref, str::FromStr
 
 use cucumber::Parameter;
 use trellis_domain::KindName;
-use trellis_requests::{Condition, Protocol, Request, Text, ValueRef, grpc::STATUSES};
+use trellis_requests::{Condition, Request, Text, ValueRef, grpc::STATUSES};
 use trellis_sessions::{StepError, StepResult};
 use trellis_watch::Quantifier;
 
@@ -120,7 +120,7 @@ impl StatusCode {
     /// Its number, unless `request` cannot have such a status.
     pub fn of(self, request: &Request) -> StepResult<i32> {
         let text = request.text();
-        let is_grpc = request.speaks(Protocol::Grpc);
+        let is_grpc = request.is_grpc();
         if self.is_named && !is_grpc {
             let text = format!("only a status of gRPC has a name; write a number for {text}");
             return Err(StepError::mistake(text));
@@ -317,7 +317,7 @@ impl NodesRef {
     }
 
     /// Whether a claim about these nodes holds if it is true of none.
-    fn may_be_none(&self) -> bool {
+    pub fn may_be_none(&self) -> bool {
         self.is_zero()
             || matches!(
                 self.quantifier(),

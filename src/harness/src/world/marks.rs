@@ -4,6 +4,8 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use cucumber::gherkin::Step;
 use futures::future::join_all;
+use trellis_apps::Window;
+use trellis_clock::Instant;
 use trellis_sessions::StepResult;
 use trellis_watch::{Awaited, Claim, Comparison, LogMarks, Mark, Quantifier};
 
@@ -16,6 +18,8 @@ pub struct Marks {
     pub step: String,
     /// The folder of the nodes, which differs for each cluster of a scenario.
     folder: PathBuf,
+    /// The messages of streams that arrive from this moment on may be effects of the step.
+    taken: Instant,
     /// The ends of the logs.
     pub logs: LogMarks,
     /// The values whose rise a later step claims.
@@ -50,6 +54,7 @@ impl Marks {
         Ok(Self {
             step: step.value.clone(),
             folder: world.cluster_path("nodes"),
+            taken: Instant::now(),
             logs: world.log_marks(),
             values,
         })
@@ -67,6 +72,28 @@ impl Marks {
             Some(first) => format!("counting from before the step `{}`", first.step),
             None => "counting from now, without the effects of earlier steps".to_owned(),
         });
+    }
+
+    /// The window of the current step, for an assertion about the messages of a stream.
+    pub fn message_window(world: &TrellisWorld) -> Option<Window> {
+        world
+            .attempt
+            .steps
+            .windows
+            .start_for_messages()
+            .map(Self::window)
+    }
+
+    /// The window that begins with the last action before the current step.
+    pub fn last_action(world: &TrellisWorld) -> Option<Window> {
+        world.attempt.steps.windows.last_action().map(Self::window)
+    }
+
+    fn window(&self) -> Window {
+        Window {
+            start: self.taken,
+            step: self.step.clone(),
+        }
     }
 
     /// The marks in the window of the current step, in their order.

@@ -72,6 +72,10 @@ pub struct ScenarioPlan {
     pub(crate) rising: BTreeMap<StepKey, BTreeMap<Rise, bool>>,
     /// The first action in the window of each claim about logs.
     pub(crate) log_windows: Vec<StepKey>,
+    /// The numbers of the steps whose answer a later step may read.
+    pub read_answers: BTreeSet<u64>,
+    /// The numbers of the steps whose status a later step may assert.
+    pub asserted_statuses: BTreeSet<u64>,
 }
 
 /// The requirements of the steps that run in one dependency.

@@ -1,4 +1,4 @@
-//! The window of a claim about an effect: the steps whose log lines and rises it counts.
+//! The window of a claim about an effect: the steps whose log lines, messages and rises it counts.
 //!
 //! The check uses it to plan where values are read, and the run to choose among its marks.
 
@@ -32,6 +32,8 @@ struct Entry<T> {
     claim: Option<EffectClaim>,
     /// The text that it looks for in logs.
     text: Option<String>,
+    /// The request that it sends.
+    request: Option<String>,
     /// The value or the condition that it names.
     value: Option<String>,
     nodes: Option<NodesRef>,
@@ -100,6 +102,7 @@ impl<T> Windows<T> {
             claim: meaning.claim(),
             cluster,
             text: argument("string").cloned(),
+            request: argument("request").cloned(),
             value: argument("value").or(argument("condition")).cloned(),
             nodes: argument("nodes").and_then(|it| it.parse().ok()),
             count: argument("count").and_then(|it| it.parse().ok()),
@@ -149,9 +152,55 @@ impl<T> Windows<T> {
         }
         actions.into()
     }
+
+    /// The first action in the window of the current step, if that is an assertion about a stream.
+    ///
+    /// This is the window of `logs .. within`: it begins before the last `When`, but after an
+    /// earlier step that has waited for the same message.
+    pub(crate) fn start_for_messages(&self) -> Option<&T> {
+        let (assertion, earlier) = self.entries.split_last()?;
+        let mut first = None;
+        for step in earlier.iter().rev() {
+            if step.has_ended && first.is_some() && step.has_used_message_of(assertion) {
+                return first;
+            }
+            if step.opens {
+                return Some(&step.data);
+            }
+            if step.role == Role::Acts {
+                first = Some(&step.data);
+            }
+        }
+        None
+    }
+
+    /// The last action before the current step, apart from those that only set up the scenario.
+    pub(crate) fn last_action(&self) -> Option<&T> {
+        let (_, earlier) = self.entries.split_last()?;
+        let action = earlier.iter().rfind(|step| {
+            step.has_ended && step.role == Role::Acts && step.section != StepType::Given
+        })?;
+        Some(&action.data)
+    }
 }
 
 impl<T> Entry<T> {
+    /// Whether it is an assertion with the request and the condition of `assertion`, on the same nodes.
+    fn has_used_message_of(&self, assertion: &Self) -> bool {
+        self.role == Role::Asks
+            && self.request == assertion.request
+            && self.value == assertion.value
+            && self.covers_nodes_of(assertion)
+    }
+
+    fn covers_nodes_of(&self, other: &Self) -> bool {
+        let is_of_all = |nodes: &NodesRef| {
+            nodes.kind().is_none() && nodes.quantifier() == Ok(Quantifier::Every)
+        };
+        self.cluster == other.cluster
+            && (self.nodes == other.nodes || self.nodes.as_ref().is_some_and(is_of_all))
+    }
+
     /// Whether the window of `claim` begins after this step. `has_acted` says whether an action lies between them.
     fn precedes(&self, claim: &Self, has_acted: bool) -> bool {
         if claim.counts_lines() {
@@ -194,14 +243,10 @@ impl<T> Entry<T> {
 
     /// Whether it has found the text of `claim` on the nodes of that claim.
     fn has_used_line_of(&self, claim: &Self) -> bool {
-        let is_of_all = |nodes: &NodesRef| {
-            nodes.kind().is_none() && nodes.quantifier() == Ok(Quantifier::Every)
-        };
         self.claim == Some(EffectClaim::Logs)
             && self.claim == claim.claim
             && self.text == claim.text
-            && self.cluster == claim.cluster
-            && (self.nodes == claim.nodes || self.nodes.as_ref().is_some_and(is_of_all))
+            && self.covers_nodes_of(claim)
     }
 
     fn has_seen_rise_of(&self, claim: &Self) -> bool {

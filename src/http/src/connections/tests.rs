@@ -28,9 +28,13 @@ async fn serve(router: Router) -> String {
 
 async fn send(kept: &Connections, request: &Request, bytes_max: usize) -> Result<String, String> {
     let address = Connections::address_of(request.url()).unwrap();
-    let response = kept.send(address, request, bytes_max).await;
-    let response = response.map_err(|error| readable::in_one_line(&error))?;
-    Ok(String::from_utf8(response.into_body()).unwrap())
+    let read = async {
+        let mut response = kept.send(address, request, bytes_max).await?;
+        let body = response.read_to_end().await?;
+        kept.recycle(response);
+        Ok::<_, SendError>(String::from_utf8(body).unwrap())
+    };
+    read.await.map_err(|error| readable::in_one_line(&error))
 }
 
 async fn get(kept: &Connections, url: &str) -> Result<String, String> {
@@ -188,7 +192,7 @@ async fn only_the_first_dropped_request_is_taken_for_a_keep_alive_timeout() {
         let dropped = async { drop(listener.accept().await.unwrap()) };
         let both = async { tokio::join!(kept.send(address, &request, 100), dropped) };
         let (third, ()) = timeout(CONNECTED_WITHIN, both).await.unwrap();
-        std::assert_matches!(third, Err(SendError::Http(it)) if !it.is_idle_reset());
+        std::assert_matches!(third.err(), Some(SendError::Http(it)) if !it.is_idle_reset());
     }
 }
 

@@ -6,8 +6,10 @@ mod digits;
 mod interpreter;
 mod keys;
 mod library;
+mod lists;
 mod predicate;
 mod selection;
+pub(crate) mod shape;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

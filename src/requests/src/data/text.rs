@@ -17,24 +17,22 @@ pub enum TextForm {
     String,
     /// The trimmed text, or its lines such as `role:master` for a filter that needs fields.
     Table,
+    /// The text is the JSON list of the messages of a stream, which may grow from poll to poll.
+    Messages,
 }
 
 /// Whether `part` is in `text`. JSON may spell a string with escapes, such as `caf\u00e9`.
+///
+/// Each string is decoded by itself, so that lines of JSON and repeated keys hide nothing.
 pub fn has_text(text: &str, part: &str) -> bool {
-    let is_decoded_part = || serde_json::from_str(text).is_ok_and(|it| has_in_string(&it, part));
-    text.contains(part) || text.contains('\\') && is_decoded_part()
-}
-
-/// Whether `part` is in any string or key of `json`.
-fn has_in_string(json: &Value, part: &str) -> bool {
-    match json {
-        Value::String(text) => text.contains(part),
-        Value::Array(items) => items.iter().any(|item| has_in_string(item, part)),
-        Value::Object(fields) => fields
-            .iter()
-            .any(|(key, value)| key.contains(part) || has_in_string(value, part)),
-        _ => false,
-    }
+    static STRING: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r#""(?:[^"\\\n]|\\.)*""#).expect("the expression is valid"));
+    let has_part = |string: regex::Match<'_>| {
+        let string = string.as_str();
+        string.contains('\\')
+            && serde_json::from_str::<String>(string).is_ok_and(|it| has_text(&it, part))
+    };
+    text.contains(part) || text.contains('\\') && STRING.find_iter(text).any(has_part)
 }
 
 /// The fields of a text whose lines are like `role:master`. The value of a repeated one is unknown.

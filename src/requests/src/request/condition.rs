@@ -12,6 +12,7 @@ use self::operand::Operand;
 use super::error_filter::is_set;
 use crate::data::{
     filled::Filled,
+    filter::shape::{Quantifier, Shape},
     json::Value,
     text::fields_of,
     value::{ValueRef, decimal, is_comparable, is_same, kind, literal, number, split_reference},
@@ -168,6 +169,78 @@ impl Condition {
             Test::Contains(_, text) if is_whole => Some(text),
             _ => None,
         }
+    }
+
+    /// Whether one message can meet the condition, whatever other messages a stream has.
+    pub fn looks_for_one_message(&self) -> bool {
+        self.searched_text().is_some()
+            || self.expects_true() && self.quantifier_of_items() == Some(Quantifier::Any)
+    }
+
+    /// Whether the condition forbids certain messages, as `all(..)` and a count of 0 do.
+    pub fn forbids_messages(&self) -> bool {
+        let Some(code) = self.value.filter() else {
+            return matches!(&self.test, Test::Equals(Value::Array(list)) if list.is_empty());
+        };
+        self.expects_nothing()
+            || self.expects_true()
+                && (self.quantifier_of_items() == Some(Quantifier::All)
+                    || Shape::new(code).ends_in_negation)
+    }
+
+    /// Whether a message that is missing from a stream could make the condition false.
+    pub fn needs_all_messages(&self) -> bool {
+        let is_about_one = self.value.filter().is_none()
+            && self
+                .value
+                .pointer()
+                .is_some_and(|pointer| pointer.len() > 1);
+        !is_about_one && !self.looks_for_one_message()
+    }
+
+    /// Whether `found` meets it by something that is present, which more data could not undo.
+    pub fn is_met_by_presence(&self, found: Option<&Value>) -> bool {
+        let is_positive = self.looks_for_presence() || self.expects_true();
+        is_positive
+            && self.holds(found)
+            && !self
+                .value
+                .filter()
+                .is_some_and(|code| Shape::new(code).negates)
+    }
+
+    fn quantifier_of_items(&self) -> Option<Quantifier> {
+        let shape = Shape::new(self.value.filter()?);
+        if shape.tests_each_item {
+            shape.quantifier
+        } else {
+            None
+        }
+    }
+
+    /// Whether it holds exactly if its filter gives `true`, for a filter that gives a boolean.
+    pub(super) fn expects_true(&self) -> bool {
+        matches!(self.test, Test::IsSet | Test::Equals(Value::Bool(true)))
+    }
+
+    /// Whether it compares its value with `false`, `null`, 0 or an empty value.
+    pub(super) fn expects_nothing(&self) -> bool {
+        matches!(&self.test, Test::Equals(expected) if !is_set(expected) || *expected == Value::Digits("0".to_owned()))
+    }
+
+    /// Whether its operator is `<` or `<=`.
+    pub(super) fn is_upper_bound(&self) -> bool {
+        matches!(self.test, Test::Ordered(orders, _) if orders.contains(&Ordering::Less))
+    }
+
+    /// Whether more data can only help it: it tests that a value exists, or contains something.
+    pub(super) fn looks_for_presence(&self) -> bool {
+        matches!(self.test, Test::Exists | Test::IsSet | Test::Contains(..))
+    }
+
+    /// Whether it looks for a part of its value, with `containing` or `matching`.
+    pub(super) fn is_search(&self) -> bool {
+        matches!(self.test, Test::Contains(..) | Test::Matches(_))
     }
 
     /// Whether it asks for a text, and `found` has that.

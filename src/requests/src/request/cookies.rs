@@ -13,7 +13,7 @@ use reqwest::header::{COOKIE, HeaderMap, HeaderValue, SET_COOKIE};
 use trellis_domain::{NodeHandle, Origin};
 use url::Url;
 
-use super::{Request, RequestKind};
+use super::Request;
 use crate::data::json::{self, Value};
 
 /// As in RFC 6265, 6.1.
@@ -77,8 +77,9 @@ impl Request {
     /// Gives `http` the cookies for `node` and its path, unless the user has written that header.
     #[doc(hidden)]
     pub fn set_cookies(&self, node: &NodeHandle, http: &mut reqwest::Request) {
-        if let (Some(jar), RequestKind::Http { headers, .. }) = (&self.cookies, &self.kind)
-            && !headers.keys().any(|it| it.eq_ignore_ascii_case("cookie"))
+        if let Some(to) = self.kind.destination()
+            && let Some(jar) = &to.cookies
+            && to.header("cookie").is_none()
         {
             match jar.header_for(&site_of(node, http.url())) {
                 Some(value) => http.headers_mut().insert(COOKIE, value),

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use readable::{conceal, conceal_after, is_distinct};
 use regex::Regex;
 
-use super::{Request, RequestKind};
+use super::{Request, kind::RequestKind};
 
 /// Whether a header with this `name` carries a credential.
 pub fn is_authorization(name: &str) -> bool {
@@ -42,13 +42,11 @@ impl Request {
     pub fn credentials(&self) -> Vec<&str> {
         let mut found = Vec::new();
         for form in self.forms() {
-            match &form.kind {
-                RequestKind::Http { headers, .. } => {
-                    let headers = headers.iter().filter(|(name, _)| is_authorization(name));
-                    found.extend(headers.map(|(_, value)| value.as_str()));
-                }
-                RequestKind::Command(command) => found.extend(credentials_in(command)),
-                RequestKind::Driver(_) => {}
+            if let Some(to) = form.kind.destination() {
+                let headers = to.headers.iter().filter(|(name, _)| is_authorization(name));
+                found.extend(headers.map(|(_, value)| value.as_str()));
+            } else if let RequestKind::Command { line, .. } = &form.kind {
+                found.extend(credentials_in(line));
             }
         }
         found

@@ -90,6 +90,10 @@ pub enum RequestError {
     #[doc(hidden)]
     #[error("{0}")]
     Unknown(String),
+    /// A doc string that should be Base64 is not.
+    #[doc(hidden)]
+    #[error("the binary message is not valid Base64: {0}")]
+    InvalidBase64(String),
     /// A stream gets no more messages, for this reason.
     #[doc(hidden)]
     #[error("the stream has ended, and a step must close it to open a new one: {0}")]
@@ -142,6 +146,7 @@ impl RequestError {
             | Self::UnknownPort { .. }
             | Self::InvalidPath(_)
             | Self::InvalidCommand(_)
+            | Self::InvalidBase64(_)
             | Self::Program { .. }
             | Self::NoStep
             | Self::OtherUser

@@ -13,7 +13,7 @@ use node_http::{Connections, TlsConfig};
 use reqwest::header::HeaderMap;
 
 use super::{
-    HTTP, Protocol, Request, RequestKind, condition::Condition, error::RequestError,
+    HTTP, Request, condition::Condition, error::RequestError, kind::RequestKind,
     received::Received, undecoded::Undecoded,
 };
 use crate::data;
@@ -130,12 +130,12 @@ impl Request {
     #[doc(hidden)]
     #[must_use]
     pub fn for_ports(mut self, has_port: impl Fn(&str) -> bool) -> Self {
-        if let (Protocol::Grpc, RequestKind::Http { port, .. }) = (self.protocol, &mut self.kind)
-            && port == PORT
+        if let RequestKind::Grpc { to, .. } = &mut self.kind
+            && to.port == PORT
             && !has_port(PORT)
             && has_port(HTTP)
         {
-            HTTP.clone_into(port);
+            HTTP.clone_into(&mut to.port);
         }
         self
     }
@@ -145,6 +145,18 @@ impl Request {
 pub fn is_about_names(condition: &Condition) -> bool {
     let results = STATUSES.map(|name| condition.test(Some(&name.into())).ok());
     results.contains(&Some(true)) && results.contains(&Some(false))
+}
+
+/// The JSON name that protobuf derives from the name of a field: `order_id` becomes `orderId`.
+pub fn json_name(name: &str) -> String {
+    let mut words = name.split('_');
+    let first = words.next().unwrap_or_default().to_owned();
+    words.fold(first, |mut name, word| {
+        let mut letters = word.chars();
+        name.extend(letters.next().map(|it| it.to_ascii_uppercase()));
+        name.extend(letters);
+        name
+    })
 }
 
 /// Parses the text after `grpc` into the port and the path.

@@ -8,8 +8,9 @@ use std::{
 use serde::de::IgnoredAny;
 
 use super::{
-    Protocol, Request, RequestKind,
+    Request,
     cookies::CookieJar,
+    kind::{Body, RequestKind},
     payload::{Field, JSON, Payload},
     split_filter,
 };
@@ -41,7 +42,11 @@ impl Request {
     #[doc(hidden)]
     #[must_use]
     pub fn with_cookies(self, jar: &Arc<CookieJar>) -> Self {
-        self.changed(|it| it.cookies = Some(Arc::clone(jar)))
+        self.changed(|it| {
+            if let Some(to) = it.kind.destination_mut() {
+                to.cookies = Some(Arc::clone(jar));
+            }
+        })
     }
 
     /// Sets a form as its body.
@@ -52,12 +57,10 @@ impl Request {
     pub fn with_form(self, fields: Vec<(String, Field)>) -> Result<Self, String> {
         let form = Arc::new(Payload::Form(fields));
         self.try_changed(|it| match &mut it.kind {
-            RequestKind::Http { headers, body, .. }
-                if it.rpc.is_none() && it.protocol == Protocol::Plain =>
-            {
-                headers.retain(|name, _| !name.eq_ignore_ascii_case(CONTENT_TYPE));
-                *body = None;
-                it.payload = Some(Arc::clone(&form));
+            RequestKind::Http { to, body, .. } => {
+                to.headers
+                    .retain(|name, _| !name.eq_ignore_ascii_case(CONTENT_TYPE));
+                *body = Some(Body::Payload(Arc::clone(&form)));
                 Ok(())
             }
             _ => Err(format!(
@@ -67,17 +70,35 @@ impl Request {
         })
     }
 
-    /// Sets the `Content-Type`, unless it has that header.
+    /// The same request with the doc string of a step, which may have a media type.
+    ///
+    /// The doc string is a message for a stream that takes messages, and otherwise the body.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_media_type(self, media_type: &str) -> Self {
+    pub fn with_doc_string(self, template: &str, media_type: Option<&str>) -> Self {
         self.changed(|it| {
-            if let RequestKind::Http { headers, .. } = &mut it.kind
-                && !headers
-                    .keys()
-                    .any(|it| it.eq_ignore_ascii_case(CONTENT_TYPE))
+            let is_base64 = media_type.is_some_and(|it| it.replace(' ', "").ends_with(";base64"));
+            let is_binary = is_base64 || media_type.is_some_and(is_octet_stream);
+            let template = template.to_owned();
+            let body = if is_binary && it.is_websocket() {
+                Body::Binary {
+                    template,
+                    is_base64,
+                }
+            } else {
+                Body::Text(template)
+            };
+            if let Some(media_type) = media_type
+                && let Some(to) = it.kind.destination_mut()
+                && to.header(CONTENT_TYPE).is_none()
             {
-                headers.insert(CONTENT_TYPE.to_owned(), media_type.to_owned());
+                to.headers
+                    .insert(CONTENT_TYPE.to_owned(), media_type.to_owned());
+            }
+            let takes_messages = it.takes_messages();
+            match &mut it.stream {
+                Some(stream) if takes_messages => stream.message = Some(body),
+                _ => it.kind.set_body(body),
             }
         })
     }
@@ -133,21 +154,33 @@ impl Request {
     /// The same request with the content of a file as its body or input, unchanged.
     #[doc(hidden)]
     pub fn with_file(mut self, name: &str, content: Vec<u8>) -> Result<Self, String> {
-        if self.rpc.is_some() {
-            return Err(
-                "the parameters of `rpc` cannot come from a file; send the whole call with POST"
-                    .to_owned(),
-            );
-        }
-        if self.port().is_none() || self.protocol != Protocol::Plain {
-            let text = String::from_utf8(content)
-                .map_err(|_| "a message, or the input of a command, must be UTF-8")?;
-            return Ok(self.with_body(data::placeholder(&text.into())));
-        }
         let is_json = serde_json::from_slice::<IgnoredAny>(&content).is_ok();
-        let by_name = mime_guess::from_path(name).first_raw().filter(|_| !is_json);
-        self.payload = Some(Arc::new(Payload::File(by_name.unwrap_or(JSON), content)));
-        Ok(self)
+        let media_type = match mime_guess::from_path(name).first_raw() {
+            Some(by_name) if !is_json => by_name,
+            _ => JSON,
+        };
+        let is_unchanged = match &self.kind {
+            RequestKind::JsonRpc { .. } => {
+                return Err(
+                    "the parameters of `rpc` cannot come from a file; send the whole call with POST"
+                        .to_owned(),
+                );
+            }
+            RequestKind::Http { .. } => true,
+            RequestKind::WebSocket { to, .. } => {
+                is_octet_stream(to.header(CONTENT_TYPE).unwrap_or(media_type))
+                    || str::from_utf8(&content).is_err()
+            }
+            _ => false,
+        };
+        if is_unchanged {
+            let file = Payload::File(media_type, content);
+            self.kind.set_body(Body::Payload(Arc::new(file)));
+            return Ok(self);
+        }
+        let text = String::from_utf8(content)
+            .map_err(|_| "a gRPC message, or the input of a command, must be UTF-8")?;
+        Ok(self.with_body(data::placeholder(&text.into())))
     }
 
     /// The same request without the time limit that its file sets.
@@ -167,4 +200,8 @@ impl Request {
         }
         Ok(self)
     }
+}
+
+fn is_octet_stream(media_type: &str) -> bool {
+    media_type.eq_ignore_ascii_case(mime::APPLICATION_OCTET_STREAM.as_ref())
 }

@@ -9,10 +9,12 @@ pub const FORM: &str = "application/x-www-form-urlencoded";
 /// The type of a body whose request states none.
 pub const JSON: &str = "application/json";
 
+/// A body that is not one template.
 #[derive(Debug)]
 pub enum Payload {
     /// Its media type and its content.
     File(&'static str, Vec<u8>),
+    /// The names and values of its fields.
     Form(Vec<(String, Field)>),
 }
 

@@ -3,7 +3,7 @@
 use std::{fmt::Write as _, process::ExitStatus, sync::Arc, time::Duration};
 
 use encoding_rs::{Encoding, UTF_8};
-use node_http::{Event, EventStream, is_json, media_type_in};
+use node_http::{is_json, media_type_in};
 use readable::shortened;
 use reqwest::{StatusCode, header::HeaderMap};
 use serde::de::IgnoredAny;
@@ -18,9 +18,9 @@ use crate::{
         Request,
         answer::Answer,
         error::RequestError,
+        messages::{Framer, Messages, has_events},
         rpc::{self, Reply},
-        streams,
-        undecoded::Undecoded,
+        undecoded::{Omitted, Undecoded},
     },
 };
 
@@ -49,14 +49,14 @@ pub struct Received {
     length: usize,
     /// Why the text is not what the node meant.
     problem: Option<String>,
-    /// Whether it has bytes that are invalid in its encoding.
-    pub is_undecoded: bool,
-    /// The parts that Trellis could not decode, or has dropped.
+    /// The parts that Trellis could not decode, or has dropped. Each message has its own.
     pub undecoded: Vec<Undecoded>,
-    /// If it is a stream, its messages. The text is their JSON list.
-    pub events: Option<Arc<[Event]>>,
-    /// The first of those, if they are from before a restart of the node or from an earlier call, and steps had read them then.
-    pub outdated: Option<Arc<[Event]>>,
+    /// What the node has sent beside the answer.
+    pub omitted: Vec<Omitted>,
+    /// The messages, if this is a stream. The text is their JSON list.
+    pub messages: Option<Messages>,
+    /// How many messages an earlier step had read before the node restarted, or the call ended.
+    pub outdated: Option<usize>,
     /// The status with which the node has ended that stream. An error there leaves its messages readable.
     pub last_status: Option<i32>,
     /// Whether it has all of its body.
@@ -71,14 +71,14 @@ pub enum Extent {
     Whole,
     /// The beginning of a stream that goes on.
     Open,
-    /// The beginning of a stream whose rest could not be read.
-    Cut,
     /// The messages of a stream that has ended by itself, in this way.
     Ended(String),
     /// The messages of a stream whose node has been down since it was opened, or is paused.
     Interrupted,
     /// The events of a new connection, beside one that an earlier step has opened in another way.
     Second,
+    /// The messages of a stream that an assertion opened only after this step.
+    Late(String),
     /// No message of a command, which may not have reached its node.
     Unconnected,
 }
@@ -86,30 +86,62 @@ pub enum Extent {
 impl Received {
     /// A response with this decompressed `body`.
     pub fn of_response(status: StatusCode, headers: HeaderMap, body: &[u8]) -> Self {
-        if let Some(mut stream) = EventStream::begin(status, &headers) {
-            stream.push(body);
+        if has_events(&headers) {
+            let mut framer = Framer::new(&headers);
+            let events: Vec<_> = framer.push(body).into_iter().map(Arc::new).collect();
             // A server may choose the media type before it fails, and then send an ordinary error.
-            if status.is_success() || !stream.events.is_empty() {
-                return Self::of_messages(status, headers, stream.events.into());
+            if status.is_success() || !events.is_empty() {
+                let mut received = Self::of_messages(status, headers, Messages::new(&events, true));
+                received.omitted.push(framer.omitted());
+                return received;
             }
         }
-        let media_type = media_type_in(&headers);
-        let charset = media_type
-            .as_ref()
-            .and_then(|it| it.get_param(mime::CHARSET));
-        let charset = charset.and_then(|it| Encoding::for_label(it.as_str().as_bytes()));
-        let mut received = Self::decoded(body, charset.unwrap_or(UTF_8));
-        received.is_declared_json = media_type.as_ref().is_some_and(is_json);
+        let mut received = Self::decoded(body, charset_in(&headers));
+        received.is_declared_json = media_type_in(&headers).as_ref().is_some_and(is_json);
         received.with_head(status, headers)
     }
 
     /// A stream whose answer is the list of its `messages`.
-    pub fn of_messages(status: StatusCode, headers: HeaderMap, messages: Arc<[Event]>) -> Self {
-        let list = streams::list_of(&messages, EventStream::are_events(&headers));
-        let mut received = Self::of_driver(true, list);
-        received.is_undecoded = received.body().contains(char::REPLACEMENT_CHARACTER);
-        received.events = Some(messages);
+    pub fn of_messages(status: StatusCode, headers: HeaderMap, messages: Messages) -> Self {
+        let mut received = Self::of_driver(true, messages.json());
+        received.text_form = TextForm::Messages;
+        received.messages = Some(messages);
         received.with_head(status, headers)
+    }
+
+    /// Adds the trailers of an HTTP response. Conditions read them among the headers.
+    pub fn add_trailers(&mut self, trailers: &HeaderMap) {
+        if trailers.is_empty() {
+            return;
+        }
+        self.omitted
+            .push(Omitted::from_fields("a trailer", trailers));
+        for (name, value) in trailers {
+            self.headers.append(name, value.clone());
+        }
+    }
+
+    /// The parts that could not be decoded, as far as they matter to a step that reads `pointer`.
+    pub fn undecoded_for(&self, pointer: &str) -> Vec<Undecoded> {
+        let mut parts = self.undecoded.clone();
+        parts.extend(self.messages.iter().flat_map(|it| it.undecoded(pointer)));
+        parts
+    }
+
+    /// Why it proves nothing that the answer does not contain `text`.
+    pub fn doubt_of_absence(&self, text: &str) -> Option<String> {
+        if let Some(part) = self.undecoded_for("").first() {
+            return Some(part.doubt());
+        }
+        // Only delivered events have a type.
+        if self
+            .messages
+            .as_ref()
+            .is_some_and(|it| it.is_search_for_type(text))
+        {
+            return None;
+        }
+        self.omitted.iter().find_map(|it| it.doubt_of_absence(text))
     }
 
     fn with_head(mut self, status: StatusCode, headers: HeaderMap) -> Self {
@@ -124,6 +156,7 @@ impl Received {
     pub fn of_grpc(status: i32, metadata: HeaderMap, json: String) -> Self {
         let mut received = Self::of_driver(status == 0, json);
         received.answer.status = status;
+        received.omitted = vec![Omitted::from_metadata(&metadata)];
         received.headers = metadata;
         received
     }
@@ -136,7 +169,10 @@ impl Received {
         received.answer.is_success = status.success();
         received.answer.text += &escaped_utf8(errors);
         conceal_keys(&received.answer.text[received.length..]);
-        received.is_undecoded |= str::from_utf8(errors).is_err();
+        if str::from_utf8(errors).is_err() {
+            let reason = "the error output is not valid UTF-8";
+            received.undecoded.push(Undecoded::bytes("", reason));
+        }
         received.text_form = TextForm::Table;
         received
     }
@@ -160,9 +196,9 @@ impl Received {
             http_status: None,
             headers: HeaderMap::new(),
             problem: None,
-            is_undecoded: false,
             undecoded: Vec::new(),
-            events: None,
+            omitted: Vec::new(),
+            messages: None,
             outdated: None,
             last_status: None,
             extent: Extent::Whole,
@@ -180,9 +216,10 @@ impl Received {
         }
         // Binary data is a text that no value is read from; damaged JSON would lose its values.
         let is_json = json::check_syntax(&text).is_ok();
+        let reason = format!("it is not valid {}", encoding.name());
         Self {
-            problem: is_json.then(|| format!("it is not valid {}", encoding.name())),
-            is_undecoded: true,
+            problem: is_json.then(|| reason.clone()),
+            undecoded: vec![Undecoded::bytes("", reason)],
             ..Self::of_driver(true, escaped_utf8(bytes))
         }
     }
@@ -191,7 +228,13 @@ impl Received {
     pub fn unwrap_rpc(mut self) -> Result<Self, RequestError> {
         match rpc::reply(self.body()) {
             Some(Reply::Result(result)) => {
-                self.answer.text = result.to_owned();
+                let result = result.to_owned();
+                let members = rpc::extra_members(self.body());
+                if !members.is_empty() {
+                    let place = "the envelope of JSON-RPC";
+                    self.omitted.push(Omitted::new(place, members.as_bytes()));
+                }
+                self.answer.text = result;
                 self.length = self.answer.text.len();
             }
             Some(Reply::Error(code)) => {
@@ -271,6 +314,9 @@ impl Received {
         if request.is_text {
             return Ok(text.trim().into());
         }
+        if let Some(messages) = &self.messages {
+            return Ok(messages.value());
+        }
         match json::read(text) {
             Ok(value) => Ok(value),
             Err(JsonError::Unreadable(problem)) => Err(unreadable(problem)),
@@ -296,8 +342,16 @@ fn is_broken_json(text: &str) -> bool {
     text.trim_start().starts_with(['{', '[']) && values.next().is_some_and(|it| it.is_err())
 }
 
+/// The charset that a response declares, or else UTF-8.
+pub(super) fn charset_in(headers: &HeaderMap) -> &'static Encoding {
+    let declared = media_type_in(headers).and_then(|media_type| {
+        Encoding::for_label(media_type.get_param(mime::CHARSET)?.as_str().as_bytes())
+    });
+    declared.unwrap_or(UTF_8)
+}
+
 /// Writes invalid bytes as `\xff`, so that different bytes give different texts.
-fn escaped_utf8(bytes: &[u8]) -> String {
+pub(super) fn escaped_utf8(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
     for chunk in bytes.utf8_chunks() {
         text.push_str(chunk.valid());

@@ -104,6 +104,13 @@ pub(crate) fn reply(text: &str) -> Option<Reply<'_>> {
     Some(Reply::Error(code.unwrap_or(UNKNOWN_CODE)))
 }
 
+/// The JSON of the members of a response that the standard does not define.
+pub(crate) fn extra_members(text: &str) -> String {
+    let mut members: Fields<'_> = serde_json::from_str(text).unwrap_or_default();
+    members.retain(|name, _| !["jsonrpc", "id", "result", "error"].contains(&name.as_str()));
+    readable::joined(members.values().map(|it| it.get()), "\n")
+}
+
 /// Whether `text`, which need not be JSON-RPC, is an error of its version 1 or 2, or a batch with one.
 pub fn is_error(text: &str) -> bool {
     // Load sends thousands of requests a second, and most answers are not parsed.

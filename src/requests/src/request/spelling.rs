@@ -1,6 +1,6 @@
 //! Which keys of filters may be misspelt: those that a filter has needed, and that no answer has had there.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::LazyLock, time::Duration};
 
 use parking_lot::Mutex;
 
@@ -48,13 +48,11 @@ impl Spelling {
             let keys = filter.keys.iter();
             keys.filter(|it| !shown.reported.contains(it)).collect()
         });
-        if open.is_empty() {
-            return;
-        }
-        let present = keys_in(text);
+        // Collecting the keys of a long stream is slow, and a wait gets here at every poll.
+        let present = LazyLock::new(|| keys_in(text));
         for key in open {
             let is_suspect = self.with(request, |shown| shown.suspects.contains(key));
-            if is_suspect && !present.contains(&*key.name) {
+            if is_suspect && !(text.contains(&key.name) && present.contains(&*key.name)) {
                 continue;
             }
             let is_found = filter.finds(key, &present, text, form, within).await;

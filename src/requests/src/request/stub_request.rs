@@ -211,7 +211,7 @@ impl Fields {
 
 impl Decoder {
     fn text(&mut self, received: Received) -> String {
-        self.is_undecoded |= received.is_undecoded;
+        self.is_undecoded |= !received.undecoded.is_empty();
         received.answer.text
     }
 

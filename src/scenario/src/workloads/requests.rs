@@ -16,7 +16,7 @@ use trellis_apps::{AppFile, NodeClient, RepeatedRequest};
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_macros::async_trait;
 use trellis_report::Fact;
-use trellis_requests::{Protocol, Request, ValueRef, template::check_functions};
+use trellis_requests::{Request, ValueRef, template::check_functions};
 use trellis_runtime::{Excuses, Symptom};
 use trellis_settings::Limit;
 
@@ -186,7 +186,7 @@ impl Requests {
         if !request.has_time_limit() {
             context.latencies().note_default_limit();
         }
-        if request.speaks(Protocol::Socket) {
+        if request.is_websocket() {
             // No standard requires a reply, and the step may give up before the first request does.
             *self.blame.lock() = Blame::Of(VerdictKind::Inconclusive);
         }

@@ -72,6 +72,7 @@ mod serverless;
 mod snapshots;
 mod stalls;
 mod staying_synced;
+mod stream_windows;
 mod streams;
 mod stubs;
 mod subsets;
@@ -82,6 +83,7 @@ mod terminal;
 mod timeline;
 mod tls;
 mod unconsumed;
+mod undecoded;
 mod upgrades;
 mod verdicts;
 

@@ -2,7 +2,7 @@
 
 use std::{
     io::{Read as _, Write as _},
-    net::{TcpListener, TcpStream},
+    net::{SocketAddr, TcpListener, TcpStream},
     thread,
 };
 
@@ -45,6 +45,30 @@ fn serve(mut stream: TcpStream) {
                         .unwrap();
                 }
             }
+            return;
+        }
+        Some("/kinds") => {
+            let mut socket = accept(stream).unwrap();
+            while let Ok(message @ (Message::Text(_) | Message::Binary(_))) = socket.read() {
+                let kind = if message.is_binary() {
+                    "binary"
+                } else {
+                    "text"
+                };
+                let reply = format!(r#"{{"{kind}": {:?}}}"#, &message.into_data()[..]);
+                socket.send(Message::text(reply)).unwrap();
+            }
+            return;
+        }
+        Some("/quotes") => {
+            let mut socket = accept(stream).unwrap();
+            let quote = format!("{:?}", [[0; 1]; 100]);
+            for _ in 0..3_000 {
+                socket.send(Message::text(&quote)).unwrap();
+            }
+            socket.send(Message::binary(vec![0xff])).unwrap();
+            socket.send(Message::text("closed")).unwrap();
+            let _ = socket.read();
             return;
         }
         Some(path @ ("/greets" | "/silent")) => {
@@ -92,6 +116,10 @@ fn check(steps: &[&str], code: i32, parts: &[&str]) {
 
 #[track_caller]
 fn check_with(file: &str, steps: &[&str], code: i32, parts: &[&str]) {
+    assert_steps(&with_file(file), &on_new_server(steps), code, parts);
+}
+
+fn on_new_server(steps: &[&str]) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     thread::spawn(move || {
@@ -99,11 +127,14 @@ fn check_with(file: &str, steps: &[&str], code: i32, parts: &[&str]) {
             thread::spawn(|| serve(stream));
         }
     });
-    let text = format!(
+    on_server(address, steps)
+}
+
+fn on_server(address: SocketAddr, steps: &[&str]) -> String {
+    format!(
         "Given external nodes:\n| node | url |\n| WEB | http://{address} |\nAnd the nodes are ready{}",
         steps_of(steps)
-    );
-    assert_steps(&with_file(file), &text, code, parts);
+    )
 }
 
 #[test]
@@ -137,6 +168,65 @@ fn the_body_of_a_websocket_is_sent_once_and_a_response_can_be_a_stream() {
         r#"WEB answers lines with / = [{"id": 7}, "plain"] within 30 seconds"#,
     ];
     check(&steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn a_doc_string_or_a_file_can_be_a_binary_message() {
+    let send =
+        |media_type, text| format!("I send ws /kinds to WEB:\n\"\"\"{media_type}\n{text}\n\"\"\"");
+    let steps = [
+        &send("", "A"),
+        &send("application/octet-stream", "A"),
+        &send("application/x-protobuf;base64", "/wA="),
+        r#"WEB answers ws /kinds with `. == [{text: [65]}, {binary: [65]}, {binary: [255, 0]}]` within 30 seconds"#,
+    ];
+    check(&steps, 0, &["1 passed"]);
+    check(
+        &[&send("application/octet-stream;base64", "?")],
+        1,
+        &["not valid Base64", "kind: mistake"],
+    );
+
+    let trellis = with_file(&format!(
+        "{FILE}file = {{ request = 'ws /kinds', body = {{ from = 'a.bin' }} }}"
+    ));
+    trellis.write("apps/a.bin", "A");
+    let steps = ["WEB answers file with /0/binary = [65] within 30 seconds"];
+    assert_steps(&trellis, &on_new_server(&steps), 0, &["1 passed"]);
+}
+
+#[test]
+fn the_limits_of_json_apply_to_each_message_and_a_binary_one_hides_no_other() {
+    let steps = [
+        "WEB answers ws /quotes with / containing closed within 60 seconds",
+        r#"WEB answers ws /quotes with `any(. == "closed")` within 60 seconds"#,
+        "the answer has /3001 = closed",
+        "the answer has /2999/99/0 = 0",
+    ];
+    check(&steps, 0, &["1 passed"]);
+}
+
+#[test]
+fn the_close_of_a_node_is_confirmed() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let server = thread::spawn(move || {
+        let mut sockets = listener
+            .incoming()
+            .take(100)
+            .flatten()
+            .filter_map(|it| accept(it).ok());
+        let mut socket = sockets.next().unwrap();
+        let frame = CloseFrame {
+            code: 1000.into(),
+            reason: "".into(),
+        };
+        socket.close(Some(frame)).unwrap();
+        socket.read().is_ok_and(|reply| reply.is_close())
+    });
+    let steps = on_server(address, &["I send ws / to WEB, expecting 1000"]);
+    assert_steps(&with_file(FILE), &steps, 0, &["1 passed"]);
+    assert!(server.join().unwrap());
 }
 
 #[test]
@@ -214,8 +304,8 @@ fn only_a_period_of_a_connected_stream_proves_an_absence() {
         (
             &[
                 bye,
-                quick,
-                "for 9 seconds, WEB answers ws /echo with `length` < 5",
+                "nodes may be silent for 1 hour",
+                "for 1 hour, WEB answers ws /echo with `length` < 5",
             ],
             "has closed it",
         ),

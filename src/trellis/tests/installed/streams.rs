@@ -96,7 +96,7 @@ fn check_at(address: SocketAddr, steps: &str, code: i32, parts: &[&str]) {
 fn a_wait_reads_the_complete_events_of_an_open_stream() {
     let steps = r#"Then WEB answers GET /events with / containing "paid" within 30 seconds
         And WEB answers GET /events with / containing "shipp" within 2 seconds"#;
-    let failure = ["at And WEB answers", "paid: 7", "kind: violation"];
+    let failure = ["at And WEB answers", "paid: 7", "no complete event"];
     check(EVENTS, steps, 1, &failure);
 }
 
@@ -168,7 +168,7 @@ fn events_stay_open_from_step_to_step_without_a_declaration() {
             When I close GET /events to WEB
             Then the answer has `map(.event)` = ["message", "paid"]
             And the answer does not contain "lost"
-            And for 200 ms, WEB answers GET /events with `all(.event != "paid")`"#
+            And WEB answers GET /events with `length` = 1 within 30 seconds"#
         );
         check_feed(PAID, &steps, 0, &[]);
     }
@@ -297,7 +297,7 @@ fn a_stream_beyond_the_limit_ends_a_wait_and_is_not_opened_again() {
         send_and_hold(stream, &format!("{HEAD}\r\n{data}"));
     };
     let steps = r#"Then WEB answers GET /events with / containing "paid" within 60 seconds"#;
-    let failure = ["WEB; expected", "16777216", "kind: inconclusive"];
+    let failure = ["WEB; expected", "16 MiB", "kind: inconclusive"];
     check_server(flood, steps, 1, &failure);
 }
 
@@ -345,6 +345,11 @@ fn text_that_cannot_be_decoded_does_not_prove_an_absence() {
     const LATIN: &[u8] = b"Connection: close\r\nContent-Length: 4\r\n\r\ncaf\xe9";
     let lacks =
         |text| format!("When I send GET / to WEB\nThen the answer does not contain \"{text}\"");
-    check(LATIN, &lacks("café"), 1, &["kind: inconclusive"]);
-    check(LATIN, &lacks("tea"), 0, &[]);
+    check(
+        LATIN,
+        &lacks("tea"),
+        1,
+        &["not valid UTF-8", "kind: inconclusive"],
+    );
+    check(LATIN, &lacks("caf"), 1, &["kind: violation"]);
 }

@@ -1,6 +1,5 @@
-//! The streams of events that a wait follows from poll to poll.
+//! The streams that an assertion follows from poll to poll.
 
-use node_http::BodyError;
 use readable::shortened;
 use trellis_apps::{Call, Ending, NodeClient, Response, Reuse, Section, searched_in_body};
 use trellis_clock::{Instant, timeout};
@@ -10,51 +9,70 @@ use trellis_requests::{Answer, Request, RequestError};
 use super::{Expectation, Outcome, SHOWN_CHARS_MAX, problem};
 use crate::view::{ANSWER_WITHIN, Problem, Reading};
 
-/// How much of the searched events a poll reads again, so that reports can show the last events.
-const OVERLAP_BYTES: usize = 4_000;
-
 /// A request whose response may be an open stream.
 pub(super) struct Followed {
     pub(super) call: Call,
     pub(super) ending: Ending,
-    /// The number of its events at the last poll, and the result for them.
-    judged: Option<(usize, Outcome)>,
+    last_poll: Option<Judged>,
 }
 
-impl Followed {
-    pub(super) fn new(
-        client: &NodeClient,
-        reading: &Reading,
-        reuse: Reuse,
-    ) -> Result<Self, Problem> {
-        let within = reading.answer_within;
-        let following =
-            Call::following(client, &reading.request, &reading.variables, within, reuse);
-        let (call, ending) = following.map_err(problem)?;
-        Ok(Self {
-            call,
-            ending,
-            judged: None,
-        })
-    }
+/// The state of a stream at a poll, and the result for it.
+struct Judged {
+    count: usize,
+    revision: usize,
+    outcome: Outcome,
 }
 
 impl Expectation {
+    pub(super) fn follow(
+        &self,
+        client: &NodeClient,
+        reading: &Reading,
+    ) -> Result<Followed, Problem> {
+        let reuse = match (self.reads_body(&reading.request), self.is_lasting) {
+            (false, _) => Reuse::Never,
+            (true, false) => Reuse::Current,
+            (true, true) => Reuse::Any,
+        };
+        let (call, ending) = Call::following(
+            client,
+            &reading.request,
+            &reading.variables,
+            &self.scope().streams,
+            reading.answer_within,
+            reuse,
+        )
+        .map_err(problem)?;
+        Ok(Followed {
+            call,
+            ending,
+            last_poll: None,
+        })
+    }
+
     /// If the stream of `response` is open, reads on until it ends, but no longer than a poll may take.
     pub fn take_rest_of(&self, response: &Response) -> Option<Ending> {
         let Followed { call, ending, .. } =
             self.streams.lock().remove(response.client.node().name())?;
-        if call.is_shared() {
+        if call.is_declared_stream() {
             return None;
         }
         let within = response.request.longest_limit().unwrap_or(ANSWER_WITHIN);
         Some(Box::pin(async move {
             match timeout(within, ending).await {
                 Ok(Ok(whole)) => Ok(whole),
-                Ok(Err(error)) => call.before_failure().await.unwrap_or(Err(error)),
-                Err(_) => call.so_far().await,
+                _ => call.so_far().await.expect("the stream has begun"),
             }
         }))
+    }
+
+    /// Why a stream may lack the effects of the steps before the assertion, if it was opened too late.
+    pub fn doubt_of_opening(&self) -> Option<String> {
+        let window = self.scope().window.as_ref()?;
+        let calls = self.calls.lock();
+        calls
+            .values()
+            .find_map(|call| call.doubt_of_opening(window))
     }
 
     /// How a stream has ended, if one has done so without meeting it.
@@ -66,100 +84,153 @@ impl Expectation {
         })
     }
 
+    /// Waits until [`Expectation::end_of_stream`] has a result.
+    pub async fn stream_ends(&self) -> String {
+        loop {
+            if let Some(end) = self.end_of_stream() {
+                return end;
+            }
+            self.has_settled.notified().await;
+        }
+    }
+
     /// Whether the stream of `node` has ended for good without meeting it.
     pub(crate) fn has_overflowed(&self, node: &NodeName) -> bool {
         self.settled.lock().get(node).is_some_and(Result::is_err)
     }
 
-    /// Judges the events so far, and keeps their stream if it is of further use.
+    /// Judges the messages so far, and keeps their stream if it is of further use.
     pub(super) async fn judge_open(&self, mut stream: Followed, begun: Instant) -> Outcome {
         let call = &stream.call;
         let node = call.client.node().name().clone();
-        let count = call.event_count().unwrap_or_default();
+        let count = call.message_count().unwrap_or_default();
+        let revision = call.revision();
         let searched = self.searched_text(call.request());
-        let outcome = match (stream.judged.take(), searched) {
-            (Some((judged, outcome)), _) if judged == count => outcome,
-            _ if self.is_lasting => {
-                let period = call.cut_off().await.expect("the stream has begun");
-                self.judge(call, begun, period).await
-            }
-            (Some((judged, Ok(_))), Some(text)) => {
-                // The text may span events, and be longer in their spelling.
-                let new = call.since(judged, OVERLAP_BYTES + 2 * text.len()).await;
-                match self.judge(call, begun, new).await {
-                    // Later steps need all events.
-                    Ok(it) if it.is_success => self.judge(call, begun, call.so_far().await).await,
-                    outcome => outcome,
+        let judge = async |response: Option<_>| {
+            self.judge(call, begun, response.expect("the stream has begun"))
+                .await
+        };
+        let outcome = match stream.last_poll.take() {
+            Some(last) if last.revision == revision => last.outcome,
+            _ if self.is_lasting => judge(self.period(call).await).await,
+            Some(last)
+                if last.outcome.is_ok() && self.reads_only_new && !call.request().has_filter() =>
+            {
+                // A text may span events.
+                let overlap_bytes = searched.map_or(0, str::len);
+                match judge(call.since(last.count, overlap_bytes).await).await {
+                    Ok(answer) if !answer.is_success => Ok(answer),
+                    // Later steps need all messages, and so does the reason for a doubt.
+                    _ => judge(call.so_far().await).await,
                 }
             }
-            _ => self.judge(call, begun, call.so_far().await).await,
+            _ => judge(call.so_far().await).await,
         };
         let is_met = self.is_met(call.request(), &outcome);
-        if is_met && searched.is_some() && !self.is_lasting {
-            self.settled.lock().insert(node.clone(), outcome.clone());
+        if is_met && self.reads_only_new && !call.request().has_filter() && !self.is_lasting {
+            self.settle(&node, &outcome);
         }
         // Only a new request can bring another status or other headers.
         let has_good_status = matches!(call.stream_begins().await, 200..300);
         if is_met || has_good_status && self.reads_body(call.request()) {
-            stream.judged = Some((count, outcome.clone()));
+            stream.last_poll = Some(Judged {
+                count,
+                revision,
+                outcome: outcome.clone(),
+            });
             self.streams.lock().insert(node, stream);
         }
         outcome
     }
 
-    /// Judges a response whose body has failed with `error`. The complete events of a stream can still meet the expectation.
+    /// The messages that an assertion about a period judges.
+    ///
+    /// Like a log line, a forbidden message does not count if it arrived before the window. Any
+    /// other condition, such as a count, needs the whole list.
+    async fn period(&self, call: &Call) -> Option<Result<Response, RequestError>> {
+        let all = call.cut_off().await?;
+        let (Ok(response), Some(window), Some(condition)) =
+            (&all, &self.scope().window, &self.condition)
+        else {
+            return Some(all);
+        };
+        let older = response.count_before(window);
+        if older == 0 {
+            return Some(all);
+        }
+        let forbids_messages = if self.is_forbidden {
+            self.reads_only_new
+        } else {
+            condition.forbids_messages()
+        };
+        if forbids_messages
+            && let Ok(before) = call.cut_to(0..older).await?
+            && let Ok(none) = call.cut_to(0..0).await?
+            && self.is_refuted(&self.answer_for(&before).await)
+            && !self.is_refuted(&self.answer_for(&none).await)
+        {
+            return call.cut_to(older..usize::MAX).await;
+        }
+        Some(all)
+    }
+
+    /// Whether the `outcome` for one node counts against an assertion about a period.
+    fn is_refuted(&self, outcome: &Outcome) -> bool {
+        match outcome {
+            Ok(answer) if self.is_forbidden => answer.is_success,
+            Ok(answer) => !self.needs_denials && !answer.is_success,
+            Err(_) => false,
+        }
+    }
+
+    /// Judges a stream that has ended with `error`. Its complete messages can still decide the result.
     pub(super) async fn judge_cut(
         &self,
         call: &Call,
         begun: Instant,
         error: RequestError,
     ) -> Outcome {
-        let is_final = self.is_lasting
-            || matches!(
-                error,
-                RequestError::StreamEnded(_) | RequestError::Body(BodyError::TooLarge { .. })
-            );
-        let Some(events) = call.before_failure().await else {
+        let messages = if self.is_lasting {
+            self.period(call).await
+        } else {
+            call.so_far().await
+        };
+        let Some(messages) = messages else {
             return self.judge(call, begun, Err(error)).await;
         };
-        let has_status = events.as_ref().is_ok_and(Response::has_last_status);
-        let mut outcome = self.judge(call, begun, events).await;
+        let has_status = messages.as_ref().is_ok_and(Response::has_last_status);
+        let mut outcome = self.judge(call, begun, messages).await;
         let reads_body = self.reads_body(call.request());
         if has_status && !reads_body && !self.is_lasting && self.condition.is_some() {
             return outcome;
         }
         // A stream that has ended shows nothing about the rest of a period, or about the present.
-        let is_met = self.is_met(call.request(), &outcome)
-            && !self.is_lasting
-            && (reads_body || !call.is_shared());
-        if !is_met {
+        let is_decided = if self.is_lasting {
+            reads_body && self.is_refuted(&outcome)
+        } else {
+            self.is_met(call.request(), &outcome) && (reads_body || !call.is_declared_stream())
+        };
+        if !is_decided {
             let (Ok(Answer { text: seen, .. }) | Err((_, seen))) = outcome;
-            let cause = match &error {
-                RequestError::Body(error) => readable::in_one_line(error),
-                error => readable::in_one_line(error),
-            };
             let seen = seen.strip_suffix(&format!("; {error}")).unwrap_or(&seen);
             let seen = shortened(seen, 2 * SHOWN_CHARS_MAX);
+            let cause = readable::in_one_line(&error);
             outcome = Err((
                 VerdictKind::Inconclusive,
                 format!("{cause}; before that, {seen}"),
             ));
         }
-        // A new stream would lack these events, or pass the limit again.
-        if (is_met || is_final) && (reads_body || call.is_shared()) {
-            self.settled
-                .lock()
-                .insert(call.client.node().name().clone(), outcome.clone());
+        // A new stream would lack these messages, or pass the limit again.
+        let is_final = self.is_lasting || matches!(error, RequestError::StreamEnded(_));
+        if (is_decided || is_final) && (reads_body || call.is_declared_stream()) {
+            self.settle(call.client.node().name(), &outcome);
         }
         outcome
     }
 
-    pub(super) fn reuse(&self, request: &Request) -> Reuse {
-        match (self.reads_body(request), self.is_lasting) {
-            (false, _) => Reuse::Never,
-            (true, false) => Reuse::Current,
-            (true, true) => Reuse::Any,
-        }
+    fn settle(&self, node: &NodeName, outcome: &Outcome) {
+        self.settled.lock().insert(node.clone(), outcome.clone());
+        self.has_settled.notify_one();
     }
 
     fn reads_body(&self, request: &Request) -> bool {
@@ -221,7 +292,7 @@ mod tests {
         stream.write_all(b"data: late\n\n").await.unwrap();
         poll_until("late").await;
         let read = expectation.take_unmet().remove(0).response.unwrap();
-        assert!(read.answer.value.as_array().unwrap().len() < 500);
+        assert!(read.answer.text.len() < 500);
 
         poll().await.unwrap();
         assert!(expectation.take_unmet()[0].response.is_none());

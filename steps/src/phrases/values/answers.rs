@@ -2,7 +2,7 @@
 
 use cucumber::gherkin::Step;
 use readable::{is_received, shortened};
-use trellis_apps::Section;
+use trellis_apps::{Part, Section};
 use trellis_domain::{Evidence, VerdictKind};
 use trellis_harness::{
     phrase::{ConditionText, Declaration, Denies, Effect, SearchedText, Template, Topic, require},
@@ -12,13 +12,14 @@ use trellis_macros::phrase;
 use trellis_requests::{
     OtherFields, Text, ValueRef, fields_of, first_difference, is_same_in_any_order,
     json::{Value, parse_json, shown},
+    keys_in,
 };
 use trellis_sessions::{StepError, StepResult};
 
 use super::{
     effects::{check_of_answer, conditions, doc_string},
     last_answer::{
-        answer_for_absence, known_value, last_answer, read_rest, unread_answer, value_in_answer,
+        answer_for_absence, known_value, last_answer, note_assertion, note_error_is_read, read_rest,
     },
 };
 
@@ -53,6 +54,20 @@ fn rows_of_answer(step: &Step) -> Result<Vec<Template>, String> {
     conditions(step)?.iter().map(template).collect()
 }
 
+/// Tells the check that one of the `conditions` may be about an error status.
+fn asserts_status(conditions: &[ConditionText]) -> Option<Effect> {
+    let mut samples = conditions
+        .iter()
+        .filter_map(|it| it.of_response().sample().ok());
+    // gRPC and JSON-RPC repeat their status as `code` in the body.
+    let is_status = |value: &ValueRef| {
+        Section::of(value) == Some(Section::Status) || value.to_string().contains("code")
+    };
+    samples
+        .any(|it| is_status(&it.value))
+        .then_some(Effect::AssertsStatus)
+}
+
 /// Asserts that the last response, or the output of the last command, meets a condition.
 /// The path `/` stands for the whole body, which is useful for plain text.
 /// Use `status`, `headers/NAME` and `cookies/NAME` for the [other parts of a response](requests.md#values-of-a-response).
@@ -61,7 +76,11 @@ fn rows_of_answer(step: &Step) -> Result<Vec<Template>, String> {
 /// When I send GET /orders/7 to NODE_1
 /// Then the answer has /total = 12
 /// ```
-#[phrase(check = check_of_answer(&condition), effect = Effect::ReadsAnswer)]
+#[phrase(
+    check = check_of_answer(&condition),
+    effect = Effect::ReadsAnswer,
+    effect = asserts_status(std::slice::from_ref(&condition))
+)]
 #[then(expr = "the answer has {condition}")]
 async fn answer_has(world: &mut TrellisWorld, condition: ConditionText) -> Verdict {
     check_answer(world, &[condition]).await
@@ -76,7 +95,11 @@ async fn answer_has(world: &mut TrellisWorld, condition: ConditionText) -> Verdi
 ///   | /status = paid |
 ///   | /total >= 10   |
 /// ```
-#[phrase(effect = rows_of_answer(step)?, effect = Effect::ReadsAnswer)]
+#[phrase(
+    effect = rows_of_answer(step)?,
+    effect = Effect::ReadsAnswer,
+    effect = asserts_status(&conditions(step)?)
+)]
 #[then(expr = "the answer has:")]
 async fn answer_has_all(world: &mut TrellisWorld, step: &Step) -> Verdict {
     let conditions = conditions(step).map_err(StepError::mistake)?;
@@ -145,6 +168,9 @@ fn header_is(world: &mut TrellisWorld, name: String, expected: SearchedText) -> 
                 "the header {name} is {found}, not {shown:?}"
             )))
         }
+        None if let Some(doubt) = response.doubt_of_headers() => {
+            Err(StepError::inconclusive(doubt))
+        }
         None => Err(StepError::violation(format!(
             "the answer has no header {name}; expected {shown:?}"
         ))),
@@ -170,7 +196,7 @@ async fn answer_is(world: &mut TrellisWorld, step: &Step) -> Verdict {
     if !text.starts_with(['{', '[']) && state.expected_json(&text.into()).is_err() {
         return check_text(world, Relation::Is, &text.into()).await;
     }
-    compare_answer(world, step, |expected, found| {
+    compare_answer(world, step, OtherFields::Refused, |expected, found| {
         first_difference(expected, found, OtherFields::Refused)
     })
     .await
@@ -188,7 +214,7 @@ async fn answer_is(world: &mut TrellisWorld, step: &Step) -> Verdict {
 #[phrase(effect = expected_json(step)?, effect = Effect::ReadsAnswer)]
 #[then(expr = "the answer is, in any order:")]
 async fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> Verdict {
-    compare_answer(world, step, |expected, found| {
+    compare_answer(world, step, OtherFields::Refused, |expected, found| {
         (!is_same_in_any_order(found, expected)).then(|| {
             let (expected, found) = (shown(expected), shown(found));
             format!("expected {expected} in any order; it is {found}")
@@ -212,7 +238,7 @@ async fn answer_is_in_any_order(world: &mut TrellisWorld, step: &Step) -> Verdic
 #[phrase(check = check_some_fields(step), effect = expected_json(step)?, effect = Effect::ReadsAnswer)]
 #[then(expr = "the answer includes:")]
 async fn answer_includes(world: &mut TrellisWorld, step: &Step) -> Verdict {
-    compare_answer(world, step, |expected, found| {
+    compare_answer(world, step, OtherFields::Allowed, |expected, found| {
         first_difference(expected, found, OtherFields::Allowed)
     })
     .await
@@ -225,9 +251,10 @@ async fn check_answer(world: &mut TrellisWorld, conditions: &[ConditionText]) ->
     let mut unmet = Vec::new();
     for text in conditions {
         let condition = condition_of(world, &text.of_response())?;
-        let response = unread_answer(world)?;
+        let response = last_answer(world)?;
         let part = response.part_for(&condition).await?;
-        let found = known_value(world, &condition.value, part)?;
+        note_assertion(world, &condition.value, &part)?;
+        let found = known_value(part)?;
         let tested = response.test(&condition, found.as_ref());
         if tested != Ok(true) {
             let in_body = Section::of(&condition.value) == Some(Section::Body);
@@ -236,8 +263,7 @@ async fn check_answer(world: &mut TrellisWorld, conditions: &[ConditionText]) ->
             is_refuted |= mismatch.is_none();
             let why = mismatch.map_or_default(|it| format!(": {it}"));
             let advice = condition.advice_for(found.as_ref());
-            let found = found.as_ref().map_or("missing".to_owned(), shown);
-            let found = response.masked_part(&condition.value, &found);
+            let found = response.shown_part(&condition.value, found.as_ref(), SHOWN_CHARS_MAX);
             unmet.push(format!(
                 "expected {}; it is {found}{why}{advice}",
                 abridged(&condition.to_string())
@@ -271,12 +297,20 @@ async fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &Tex
         ),
         Relation::Lacks => ("not to contain", !response.contains(&expected)),
     };
-    let is_found = holds != matches!(relation, Relation::Lacks);
-    if let Some(doubt) = response.doubt_of_absence(&shown).filter(|_| !is_found) {
+    let whole = ValueRef::at("");
+    let doubt = match relation {
+        Relation::Is => response
+            .doubt_of_rest()
+            .or_else(|| response.doubt_of_value(&whole, Some(&response.answer.value), true)),
+        Relation::Contains if !holds => response.doubt_of_absence(&expected),
+        Relation::Lacks if holds => response.doubt_of_absence(&expected),
+        Relation::Contains | Relation::Lacks => None,
+    };
+    if let Some(doubt) = doubt {
         return Err(StepError::inconclusive(doubt));
     }
-    if let Some(doubt) = (response.doubt_of_rest()).filter(|_| matches!(relation, Relation::Is)) {
-        return Err(StepError::inconclusive(doubt));
+    if !matches!(relation, Relation::Lacks) && response.is_error_text(&expected) {
+        note_error_is_read(world);
     }
     if holds {
         let evidence = Evidence::of(response.client.node().name());
@@ -300,19 +334,45 @@ fn expected_text(world: &mut TrellisWorld, written: &Text) -> StepResult<(String
 async fn compare_answer(
     world: &mut TrellisWorld,
     step: &Step,
+    other_fields: OtherFields,
     difference: fn(&Value, &Value) -> Option<String>,
 ) -> Verdict {
     let text = step.docstring.as_deref().unwrap_or_default();
     let expected = world.value_state().expected_json(&text.into())?;
     let whole = ValueRef::at("");
-    let unmet = match value_in_answer(world, &whole).await? {
+    read_rest(world).await?;
+    let response = last_answer(world)?;
+    let part = response.part(&whole).await?;
+    match expected.as_object() {
+        // A partial match only asserts the fields that it names.
+        Some(fields) if matches!(other_fields, OtherFields::Allowed) => {
+            for name in fields.keys() {
+                note_assertion(world, &ValueRef::at(&format!("/{name}")), &part)?;
+            }
+        }
+        _ => note_assertion(world, &whole, &part)?,
+    }
+    let found = known_value(Part {
+        unknown: None,
+        ..part
+    })?;
+    let unmet = match &found {
         Some(found) => {
-            let fields = expected.is_object().then(|| fields_of(&found)).flatten();
-            difference(&expected, &fields.unwrap_or(found))
+            let fields = expected.is_object().then(|| fields_of(found)).flatten();
+            difference(&expected, fields.as_ref().unwrap_or(found))
         }
         None => Some(format!("expected {}; it is missing", shown(&expected))),
     };
-    let response = unread_answer(world)?;
+    // A dropped field could be one that is expected, or one too many.
+    let needs_all_fields = match unmet {
+        Some(_) => !keys_in(&expected.to_string()).is_subset(&keys_in(&response.answer.text)),
+        None => matches!(other_fields, OtherFields::Refused),
+    };
+    if (unmet.is_some() || needs_all_fields)
+        && let Some(doubt) = response.doubt_of_value(&whole, found.as_ref(), needs_all_fields)
+    {
+        return Err(StepError::inconclusive(doubt));
+    }
     let is_absence = expected.as_array().is_some_and(Vec::is_empty);
     if let Some(doubt) = response.doubt_of_rest()
         && response.is_list()
@@ -324,7 +384,7 @@ async fn compare_answer(
 }
 
 fn judge_answer(world: &TrellisWorld, unmet: &[String]) -> Verdict {
-    let response = unread_answer(world)?;
+    let response = last_answer(world)?;
     if unmet.is_empty() {
         return world.passed(Evidence::of(response.client.node().name()));
     }

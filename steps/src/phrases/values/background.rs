@@ -30,6 +30,7 @@ use super::{
     last_answer::{forget_answer, keep_answer, require_reading_before_absence},
     outgoing::{body, request_of},
     requests::{ANSWER_WITHIN, accept},
+    streams::streams_of,
 };
 
 const BEGIN: Companion = Companion(&["I begin sending"]);
@@ -247,7 +248,8 @@ async fn begin(
     let request = request_of(world, request, body).await?;
     forget_answer(world);
     let begun = Instant::now();
-    let started = Call::begin(&client, request.clone());
+    let streams = streams_of(world);
+    let started = Call::begin(&client, request.clone(), &streams);
     let Ok(response) = world.interruptible(timeout(ANSWER_WITHIN, started)).await? else {
         return Err(StepError::inconclusive(format!(
             "cannot send {} within {ANSWER_WITHIN:?}, because {name} does not read it; begin the request before the fault",
@@ -283,7 +285,7 @@ async fn begin(
 }
 
 /// Waits for the response to the oldest request in the background, and keeps it for `the answer has`.
-/// The step fails if the status is not 2xx, or if the connection breaks.
+/// The step fails if the connection breaks, or if the status is not 2xx and no later step asserts it.
 ///
 /// ```gherkin
 /// When I begin sending POST /orders to NODE_1
@@ -350,7 +352,7 @@ async fn ends(world: &mut TrellisWorld, within: Within) -> Verdict {
     world.note(format!("{} ended with {}", pending.name(), outcome(&ended)));
     let response = match ended {
         Ok(response) => Some(response),
-        Err(_) => pending.call.before_failure().await.and_then(Result::ok),
+        Err(_) => pending.call.so_far().await.and_then(Result::ok),
     };
     if let Some(response) = response {
         keep_answer(world, response).await;

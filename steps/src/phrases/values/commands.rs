@@ -18,7 +18,7 @@ use trellis_watch::Claim;
 use super::{
     effects::{check_of_answer, input},
     exchanges::fetch,
-    last_answer::keep_answer,
+    last_answer::{keep_answer, require_reading_of_status},
     waits::{await_response, await_status, skips_answer},
 };
 
@@ -39,7 +39,8 @@ fn check_of_output(condition: &ConditionText) -> Result<(), String> {
 
 /// Runs a command on your machine against the node, and keeps its output for `the answer has`.
 /// The output is read as JSON, or else as text, in which `/role` reads a line such as `role:master`.
-/// The step fails if the exit code is not 0, or if the command takes more than 30 seconds, or more than a longer `answer_within` of the application file.
+/// An exit code other than 0 fails the scenario, unless a step such as `the answer has status = 1` asserts it.
+/// The step also fails if the command takes more than 30 seconds, or more than a longer `answer_within` of the application file.
 /// The command does not run in a shell, so write `sh -c '..'` if you need `|` or `&&`.
 ///
 /// ```gherkin
@@ -49,7 +50,7 @@ fn check_of_output(condition: &ConditionText) -> Result<(), String> {
 #[phrase(effect = Effect::GetsAnswer)]
 #[when(expr = "I run {string} on {node}")]
 async fn run(world: &mut TrellisWorld, command: CommandText, node: NodeRef) -> StepResult {
-    run_command(world, &command, &node, 0, None).await
+    run_command(world, &command, &node, None, None).await
 }
 
 /// Runs a command against the node, and asserts that it ends with this exit code.
@@ -65,7 +66,7 @@ async fn run_expecting(
     node: NodeRef,
     code: i32,
 ) -> StepResult {
-    run_command(world, &command, &node, code, None).await
+    run_command(world, &command, &node, Some(code), None).await
 }
 
 /// Runs a command against the node, with the doc string as its standard input.
@@ -85,7 +86,7 @@ async fn run_input(
     node: NodeRef,
     step: &Step,
 ) -> StepResult {
-    run_command(world, &command, &node, 0, step.docstring.as_deref()).await
+    run_command(world, &command, &node, None, step.docstring.as_deref()).await
 }
 
 /// Runs a command with the doc string as its standard input, and asserts that it ends with this exit code.
@@ -105,16 +106,24 @@ async fn run_input_expecting(
     code: i32,
     step: &Step,
 ) -> StepResult {
-    run_command(world, &command, &node, code, step.docstring.as_deref()).await
+    run_command(
+        world,
+        &command,
+        &node,
+        Some(code),
+        step.docstring.as_deref(),
+    )
+    .await
 }
 
 async fn run_command(
     world: &mut TrellisWorld,
     command: &CommandText,
     node: &NodeRef,
-    code: i32,
+    expected: Option<i32>,
     input: Option<&str>,
 ) -> StepResult {
+    let code = expected.unwrap_or(0);
     let name = world.resolve(node).await?;
     let values = world.values()?;
     let (client, names) = (values.client(&name)?, values.names());
@@ -139,7 +148,11 @@ async fn run_command(
     if is_expected {
         return Ok(());
     }
-    Err(super::requests::unexpected(&response, &shown))
+    let failure = super::requests::unexpected(&response, &shown);
+    if expected.is_none() {
+        return require_reading_of_status(world, failure);
+    }
+    Err(failure)
 }
 
 /// Repeats a command until it ends with exit code 0 on the given nodes.

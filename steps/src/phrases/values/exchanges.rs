@@ -2,23 +2,23 @@
 //!
 //! A later step may declare a part of an answer a secret, so they are recorded at the end of the attempt.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{collections::VecDeque, time::Duration};
 
 use parking_lot::Mutex;
 use readable::is_distinct;
-use trellis_apps::{Call, NodeClient, Response, Sent};
+use trellis_apps::{Call, NodeClient, Response, Sent, Streams};
 use trellis_clock::Instant;
 use trellis_domain::NodeName;
 use trellis_harness::world::{Extension, TrellisWorld};
 use trellis_macros::async_trait;
 use trellis_report::{ClusterEvent, Exchange};
-use trellis_requests::{Request, RequestError, Variables, json::Value, streams::OpenStreams};
+use trellis_requests::{Request, RequestError, Variables, json::Value};
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
 use trellis_watch::Polled;
 
 use super::{
-    streams::{Streams, messages_of},
+    streams::{messages_of, streams_of},
     stubs::faults::as_rule_of_step,
 };
 
@@ -38,7 +38,7 @@ struct Exchanges {
     dropped: usize,
     /// The step that has got `the answer`, and the last step that has read it.
     reading: Mutex<Option<(u64, u64)>>,
-    streams: Arc<OpenStreams>,
+    streams: Streams,
     /// The number of the last step that records a secret.
     last_planned_secret: u64,
     /// The number of the last step whose secret is masked by now.
@@ -78,7 +78,7 @@ impl Extension for Exchanges {
             }
             journal.attach(ClusterEvent::Exchange(exchange));
         }
-        for stream in self.streams.all.lock().iter().take(STREAMS_MAX) {
+        for stream in self.streams.all().iter().take(STREAMS_MAX) {
             journal.attach(messages_of(stream, !has_unknown_secret));
         }
     }
@@ -94,7 +94,7 @@ pub(super) async fn fetch(
 ) -> StepResult<Response> {
     let rule = as_rule_of_step(world, client, request)?;
     let request = rule.as_ref().unwrap_or(request);
-    let (call, ending) = Call::new(client, request, variables, within)
+    let (call, ending) = Call::new(client, request, variables, &streams_of(world), within)
         .map_err(|error| unanswered(client, &client.rendered(request, variables), error))?;
     let begun = Instant::now();
     let response = world.interruptible(ending).await?;
@@ -134,7 +134,9 @@ pub(super) fn keep_exchange(
     response: Option<&Response>,
 ) {
     let kept = keep_sent(world, call.client.node().name(), &call.sent, took, response);
-    kept.messages = call.event_count().filter(|_| call.is_shared());
+    if call.is_declared_stream() {
+        kept.messages = call.message_count();
+    }
 }
 
 /// Keeps the last request for `like` that the stub `node` has received, as the answer of the current step.
@@ -185,7 +187,7 @@ fn keep_sent<'a>(
     let journal = world.attempt.journal.clone();
     let last_secret = world.attempt.plan.secrets.last();
     let planned = last_secret.map_or(0, |it| it.steps.end);
-    let streams = Arc::clone(&world.extension_mut::<Streams>().0);
+    let streams = streams_of(world);
     let exchanges = world.extension_mut::<Exchanges>();
     exchanges.streams = streams;
     exchanges.last_planned_secret = exchanges.last_planned_secret.max(planned);

@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt as _, join_all, pending};
 use tokio_util::sync::CancellationToken;
-use trellis_apps::Call;
+use trellis_apps::{Call, Section};
 use trellis_domain::{Evidence, VerdictKind};
 use trellis_harness::{
     phrase::{
-        Companion, ConditionText, Declaration, NodeRef, NodesRef, Position, RequestText, RoleRef,
-        Topic, ValueText, Within, require,
+        Companion, ConditionText, Declaration, Effect, NodeRef, NodesRef, Position, RequestText,
+        RoleRef, Topic, ValueText, Within, require,
     },
     world::{Ending, Extension, Passed, TrellisWorld, Verdict, names::condition_of},
 };
@@ -27,6 +27,7 @@ use super::{
     comparisons,
     effects::check_of_answer,
     outgoing::request_of,
+    streams::{scope_of, streams_of},
     waits::{keep_last_exchanges, polls, skips_answer},
     watched::claim_with_role,
 };
@@ -105,7 +106,7 @@ async fn has_always(
 }
 
 /// Repeats a request for this long, and fails as soon as a response does not meet the condition.
-/// A [stream](streams.md) must stay open for the whole time, and the condition gets all its messages so far.
+/// A [stream](streams.md) must be opened before the action whose messages the condition is about, and must stay open for the whole time.
 ///
 /// ```gherkin
 /// Then for 2 seconds, NODE_1 answers GET /orders/7 with /status = placed
@@ -115,7 +116,8 @@ async fn has_always(
     check = definite(&nodes),
     check = check_of_answer(&condition),
     effect = polls(&request),
-    effect = skips_answer(&nodes)
+    effect = skips_answer(&nodes),
+    effect = denies_messages(&nodes, &condition)?.then(|| Effect::DeniesMessages(request.to_string()))
 )]
 #[then(expr = "for {duration}, {nodes} answer(s) {request} with {condition}")]
 async fn answers_always(
@@ -128,27 +130,46 @@ async fn answers_always(
     let quantifier = nodes.resolve(world).await?;
     let values = world.values()?;
     let request = request_of(world, &request, None).await?;
+    let is_negative = denies_messages(&nodes, &condition).map_err(StepError::mistake)?;
     let condition = condition_of(world, &condition.of_response())?;
     let (claim, expectation) =
         Claim::of_lasting_responses(quantifier, request.clone(), condition, values.size());
+    expectation.set_scope(scope_of(world));
+    let streams = streams_of(world);
     let mut asked = values.cluster().all_nodes();
     asked.retain(|it| claim.node().is_none_or(|only| only == it.name()));
     asked.retain(|it| nodes.kind().is_none() || nodes.kind() == it.kind);
     let gap = || {
         let mut clients = asked.iter().filter_map(|it| values.client(it.name()).ok());
-        clients.find_map(|it| Call::doubt_of_stream(&it, &request))
+        clients.find_map(|it| Call::doubt_of_stream(&it, &request, &streams))
     };
     if let Some(gap) = gap() {
         return Err(StepError::inconclusive(gap));
     }
-    let held = hold(world, &values, &nodes, claim.among(nodes.kind()), *duration).await;
+    let held = tokio::select! {
+        held = hold(world, &values, &nodes, claim.among(nodes.kind()), *duration) => held,
+        // A stream that has ended can never show the rest of the period.
+        end = expectation.stream_ends() => Err(StepError::inconclusive(end)),
+    };
+    let late = if is_negative {
+        expectation.doubt_of_opening()
+    } else {
+        None
+    };
     // A fault excuses the silence of a node, but not the messages that its stream has missed.
-    let mut verdict = match (held, gap().or(expectation.end_of_stream())) {
+    let mut verdict = match (held, gap().or(expectation.end_of_stream()).or(late)) {
         (Ok(_), Some(end)) => Err(StepError::inconclusive(end)),
         (held, _) => held.and_then(|evidence| world.passed(evidence)),
     };
     keep_last_exchanges(world, &expectation, &mut verdict);
     verdict
+}
+
+/// Whether a message that a stream has missed could make the assertion false.
+fn denies_messages(nodes: &NodesRef, condition: &ConditionText) -> Result<bool, String> {
+    let condition = condition.of_response().sample()?;
+    let reads_body = Section::of(&condition.value) == Some(Section::Body);
+    Ok(reads_body && (nodes.may_be_none() || condition.needs_all_messages()))
 }
 
 async fn hold(

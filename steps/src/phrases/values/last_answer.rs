@@ -1,9 +1,9 @@
 //! The last answer, for the phrases about `the answer`.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
-use trellis_apps::{Ending as Rest, Part, Response, Section};
+use trellis_apps::{Ending as Rest, ErrorKind, Part, Response};
 use trellis_domain::VerdictKind;
 use trellis_harness::world::{Ending, Extension, TrellisWorld};
 use trellis_macros::async_trait;
@@ -21,11 +21,11 @@ struct LastAnswer {
     step: u64,
     /// The response with the later events, if a wait has ended in the middle of a stream.
     rest: Mutex<Option<Rest>>,
-    /// The failure of the scenario, unless a step reads the answer.
+    /// The failure of the scenario, unless a step reads the error in the answer.
     failure: Option<(VerdictKind, String)>,
     /// The same, once a step has claimed that the answer lacks something.
     failure_of_absence: Option<(VerdictKind, String)>,
-    is_read: OnceLock<()>,
+    is_error_read: bool,
 }
 
 #[async_trait]
@@ -41,7 +41,9 @@ impl LastAnswer {
     /// Forgets the answer. An error that no step has read fails the scenario.
     fn close(&mut self, journal: &Journal) {
         let last = std::mem::take(self);
-        if let (Some((kind, text)), None) = (last.failure, last.is_read.get()) {
+        if let Some((kind, text)) = last.failure
+            && !last.is_error_read
+        {
             journal.failed(kind, text);
         }
     }
@@ -85,49 +87,48 @@ pub(super) async fn value_in_answer(
     value: &ValueRef,
 ) -> StepResult<Option<Value>> {
     read_rest(world).await?;
-    let part = unread_answer(world)?.part(value).await?;
-    known_value(world, value, part)
+    let part = last_answer(world)?.part(value).await?;
+    note_assertion(world, value, &part)?;
+    known_value(part)
 }
 
-/// The value of a `part` of the last answer, which a step now reads. Fails if it may come from a misspelt key.
-pub(super) fn known_value(
-    world: &mut TrellisWorld,
-    value: &ValueRef,
-    part: Part,
-) -> StepResult<Option<Value>> {
-    if part.hides_error {
-        // What a filter makes of an error without reading it shows no more than an absence.
-        answer_for_absence(world)?;
-    } else if Section::of(value).is_none_or(|it| it == Section::Body) {
-        last_answer(world)?;
-    } else if Section::of(value) == Some(Section::Status) {
-        // The status of a closed stream tells of its error.
-        if !unread_answer(world)?.answer.has_good_status() {
-            last_answer(world)?;
-        }
-    }
-    match part.doubt {
-        Some(doubt) if part.value.is_some() => Err(StepError::inconclusive(doubt)),
+/// The value of `part`. Fails if that may come from a misspelt key, or depends on unknown data.
+pub(super) fn known_value(part: Part) -> StepResult<Option<Value>> {
+    match (part.unknown, part.doubt) {
+        (Some(doubt), _) => Err(StepError::inconclusive(doubt)),
+        (None, Some(doubt)) if part.value.is_some() => Err(StepError::inconclusive(doubt)),
         _ => Ok(part.value),
     }
 }
 
-/// The last answer, for a step that looks at what it has. That accepts an error in it.
-pub(super) fn last_answer(world: &TrellisWorld) -> StepResult<Arc<Response>> {
-    if let Some(last) = world.extension::<LastAnswer>() {
-        _ = last.is_read.set(());
+/// Notes that a step asserts the `part` at `value` of the last answer, which may be its error.
+pub(super) fn note_assertion(
+    world: &mut TrellisWorld,
+    value: &ValueRef,
+    part: &Part,
+) -> StepResult {
+    if last_answer(world)?.is_error_at(value, part) {
+        note_error_is_read(world);
+    } else if part.hides_error {
+        // What a filter makes of an error without reading it shows no more than an absence.
+        answer_for_absence(world)?;
     }
-    unread_answer(world)
+    Ok(())
+}
+
+/// Notes that a step has asserted the error in the last answer, so that the error is expected.
+pub(super) fn note_error_is_read(world: &mut TrellisWorld) {
+    world.extension_mut::<LastAnswer>().is_error_read = true;
 }
 
 /// The last answer, for a claim that it lacks something. An error lacks everything, so another step must still read that.
 pub(super) fn answer_for_absence(world: &mut TrellisWorld) -> StepResult<Arc<Response>> {
     let last = world.extension_mut::<LastAnswer>();
     last.failure = last.failure.take().or(last.failure_of_absence.take());
-    unread_answer(world)
+    last_answer(world)
 }
 
-pub(super) fn unread_answer(world: &TrellisWorld) -> StepResult<Arc<Response>> {
+pub(super) fn last_answer(world: &TrellisWorld) -> StepResult<Arc<Response>> {
     let missing = "there is no answer yet; send a request to one node or run a command before, or await one with `the answer arrives`";
     let last = world.extension::<LastAnswer>();
     let last = last.inspect(|it| note_reading(world, it.step));
@@ -137,7 +138,7 @@ pub(super) fn unread_answer(world: &TrellisWorld) -> StepResult<Arc<Response>> {
 
 /// For a step that accepts an error with a successful status as the last answer. Such an error still proves no absence.
 pub(super) fn require_reading_before_absence(world: &mut TrellisWorld) {
-    let Ok(response) = unread_answer(world) else {
+    let Ok(response) = last_answer(world) else {
         return;
     };
     let answer = &response.answer;
@@ -151,35 +152,54 @@ pub(super) fn require_reading_before_absence(world: &mut TrellisWorld) {
     }
 }
 
-/// If the last answer, which is `seen`, is an error with a successful status, a later step must read it.
+/// Lets the scenario fail with `failure`, unless a later step asserts the status of the last answer.
+///
+/// # Errors
+/// That failure, if the check has found no such step.
+pub(super) fn require_reading_of_status(
+    world: &mut TrellisWorld,
+    failure: StepError,
+) -> StepResult {
+    let step = world.attempt.steps.begun;
+    if !world.attempt.plan.asserted_statuses.contains(&step) {
+        return Err(failure);
+    }
+    let kind = failure.kind().unwrap_or(VerdictKind::Violation);
+    world.extension_mut::<LastAnswer>().failure = Some((kind, failure.to_string()));
+    Ok(())
+}
+
+/// If the last answer, which is `seen`, reports an error, a later step must read that error.
+///
+/// If its status `is_expected`, that covers an error of JSON-RPC, but not a declared error.
 pub(super) fn require_reading_of_error(world: &mut TrellisWorld, seen: &str, is_expected: bool) {
     let last = world.extension_mut::<LastAnswer>();
-    let Some(Response { client, answer, .. }) = last.response.as_deref() else {
+    let Some(response) = last.response.as_deref() else {
         return;
     };
-    let failure = |kind, problem: &str| {
-        let text = format!("{seen}\nit {problem} check the error with `the answer has`");
-        Some((kind, text))
-    };
-    let guessed = failure(
+    let failure = |kind, problem: &str| Some((kind, format!("{seen}\n{problem}")));
+    let suspected = failure(
         VerdictKind::Inconclusive,
-        "may be an error, and no step read it; set `error` in the application file, add `expecting` with its status, or",
+        "it may be an error, and no step read it; set `error` in the application file, add `expecting` with its status, or check the error with `the answer has`",
     );
-    if !is_expected && client.looks_like_error(answer) {
-        last.failure_of_absence.clone_from(&guessed);
+    if !is_expected && response.client.looks_like_error(&response.answer) {
+        last.failure_of_absence.clone_from(&suspected);
     }
-    last.failure = if answer.is_rpc_error() {
-        let problem =
-            "is an error of JSON-RPC, and no step read it; send the call as `rpc METHOD`, or";
-        failure(VerdictKind::Violation, problem).filter(|_| !is_expected)
-    } else if answer.is_success || client.is_only_denial(answer) {
-        None
-    } else if client.is_unknown(answer) {
-        guessed
-    } else {
-        failure(
+    last.failure = match response.error_kind() {
+        None => None,
+        Some(ErrorKind::Status | ErrorKind::JsonRpc) if is_expected => None,
+        Some(ErrorKind::Suspected) => suspected,
+        Some(ErrorKind::Status) => failure(
             VerdictKind::Violation,
-            "is an error, and no step read it; if you expect it,",
-        )
+            "it is an error, and no step read it; if you expect it, check its status with `the answer has status = ..`",
+        ),
+        Some(ErrorKind::JsonRpc) => failure(
+            VerdictKind::Violation,
+            "it is an error of JSON-RPC, and no step read it; send the call as `rpc METHOD`, or check the error with `the answer has`",
+        ),
+        Some(ErrorKind::Declared) => failure(
+            VerdictKind::Violation,
+            "it is an error, and no step read it; if you expect it, check the error itself with `the answer has`",
+        ),
     };
 }

@@ -10,10 +10,10 @@ use trellis_harness::{
     phrase::{RequestText, Template, Upload, media_type_of, rows_of},
     world::{TrellisWorld, arguments::split_at_env},
 };
-use trellis_requests::{Field, Protocol, Request, data};
+use trellis_requests::{Field, Request, data};
 use trellis_sessions::{StepError, StepResult};
 
-use super::{effects::input, requests::ANSWER_WITHIN, streams::Streams};
+use super::{effects::input, requests::ANSWER_WITHIN};
 
 /// The request that a phrase refers to, with the doc string or the table of the step `body`.
 pub(super) async fn request_of(
@@ -21,11 +21,10 @@ pub(super) async fn request_of(
     written: &RequestText,
     body: Option<&Step>,
 ) -> StepResult<Request> {
-    let mut request = written_request(world, written)?.into_stream(Protocol::Socket);
-    if request.speaks(Protocol::Grpc) && calls_stream(world, &request).await? {
-        request = request.into_stream(Protocol::Grpc);
+    let mut request = written_request(world, written)?.into_stream(Request::is_websocket);
+    if request.is_grpc() && calls_stream(world, &request).await? {
+        request = request.into_stream(Request::is_grpc);
     }
-    let request = request.among(&world.extension_mut::<Streams>().0);
     completed(world, request, body)
 }
 
@@ -99,11 +98,9 @@ fn completed(
             .with_form(fields.collect::<StepResult<_>>()?)
             .map_err(StepError::mistake);
     }
-    if let Some(media_type) = media_type_of(step) {
-        request = request.with_media_type(&media_type);
-    }
     if let Some(text) = &step.docstring {
-        request = request.with_doc_string(&state.template(&text.into())?);
+        let template = state.template(&text.into())?;
+        request = request.with_doc_string(&template, media_type_of(step).as_deref());
     }
     Ok(request)
 }

@@ -17,7 +17,7 @@ use super::{
     answers::abridged,
     effects::records,
     exchanges::{conceal, expect_secret, mask_last_exchange, secret_is_concealed, target_of_link},
-    last_answer::{unread_answer, value_in_answer},
+    last_answer::{last_answer, value_in_answer},
 };
 
 const PHRASE: Declaration = Topic::Values.phrase().passive();
@@ -92,7 +92,7 @@ async fn record(
     if is_secret {
         secret_is_concealed(world);
     }
-    let response = unread_answer(world)?;
+    let response = last_answer(world)?;
     let place = response.recorded_as(value.sample().map_err(StepError::mistake)?);
     let text = response.answer.text.trim();
     let found = match (Section::of(&place), found) {
@@ -117,7 +117,7 @@ pub(crate) async fn required_value(
     is_secret: bool,
 ) -> StepResult<Value> {
     let value = world.value_state().value(value)?;
-    let response = unread_answer(world)?;
+    let response = last_answer(world)?;
     let value = response.recorded_as(value);
     let section = Section::of(&value).unwrap_or(Section::Body);
     let Some(found) = value_in_answer(world, &value).await? else {

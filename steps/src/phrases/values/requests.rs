@@ -17,7 +17,7 @@ use trellis_sessions::{StepError, StepResult};
 use super::{
     answers::abridged,
     exchanges::fetch,
-    last_answer::{keep_answer, require_reading_of_error},
+    last_answer::{keep_answer, require_reading_of_error, require_reading_of_status},
     outgoing::{body, cell_template, request_of},
 };
 
@@ -27,7 +27,8 @@ pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 const PHRASE: Declaration = Topic::Values.phrase();
 
 /// Sends one request to the node, and keeps the response for assertions such as `the answer has`.
-/// The step fails if the status is not 2xx, or if no response arrives within 10 seconds, or within a longer `answer_within` of the application file.
+/// A status other than 2xx fails the scenario, unless a step such as `the answer has status = 404` asserts it before the next request.
+/// The step also fails if no response arrives within 10 seconds, or within a longer `answer_within` of the application file.
 ///
 /// ```gherkin
 /// When I send GET /health to NODE_1
@@ -204,7 +205,11 @@ pub(super) async fn accept(
         }
         let body = sent.body.as_deref().map(|it| readable::masked(it.trim()));
         lines.extend(body.map(|it| format!("sent: {}", abridged(&it))));
-        return Err(unexpected(&response, &lines.join("\n")));
+        let failure = unexpected(&response, &lines.join("\n"));
+        if statuses.is_empty() {
+            return require_reading_of_status(world, failure);
+        }
+        return Err(failure);
     }
     if has_good_status {
         require_reading_of_error(world, &seen, !statuses.is_empty());

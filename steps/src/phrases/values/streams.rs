@@ -1,22 +1,18 @@
 //! Streams: A [stream](streams.md) stays open from step to step, and its answer is the list of its messages so far.
 //! The steps that send requests and wait for responses open it, write to it and read it.
 
-use std::sync::Arc;
-
 use readable::shortened;
-use trellis_apps::Call;
+use trellis_apps::{Call, Stream, Streams};
 use trellis_domain::VerdictKind;
 use trellis_harness::{
     phrase::{Declaration, Effect, NodeRef, RequestText, Topic},
-    world::{Ending, Extension, TrellisWorld},
+    world::{Ending, Extension, Marks, TrellisWorld},
 };
 use trellis_macros::{async_trait, phrase};
 use trellis_report::ClusterEvent;
-use trellis_requests::{
-    Variables,
-    streams::{OpenStreams, Stream, in_one_line},
-};
+use trellis_requests::Variables;
 use trellis_sessions::{StepError, StepResult};
+use trellis_watch::Scope;
 
 use super::{
     exchanges::{keep_exchange, unanswered},
@@ -32,17 +28,17 @@ const PHRASE: Declaration = Topic::Values.phrase();
 
 /// The streams of the scenario.
 #[derive(Default)]
-pub(super) struct Streams(pub(super) Arc<OpenStreams>);
+struct OpenStreams(Streams);
 
 #[async_trait]
-impl Extension for Streams {
-    /// Closes them. A client that has ended may be the reason why a step has failed.
+impl Extension for OpenStreams {
+    /// Closes the streams. A client that has ended may be the reason why a step has failed.
     async fn finish(&mut self, ending: &Ending) {
         let journal = ending.cluster.journal();
-        let all = std::mem::take(&mut *self.0.open.lock());
-        for (stream, _) in all.into_values() {
-            let end = stream.end.borrow().clone();
-            if let Some(end) = end.filter(|_| stream.is_command && !ending.steps_passed) {
+        for stream in self.0.close_all() {
+            if !ending.steps_passed
+                && let Some(end) = stream.end_of_command()
+            {
                 let text = format!("the client of {} is gone: {end}", stream.name);
                 journal.failed(VerdictKind::Inconclusive, text);
             }
@@ -50,17 +46,28 @@ impl Extension for Streams {
     }
 }
 
+pub(super) fn streams_of(world: &mut TrellisWorld) -> Streams {
+    world.extension_mut::<OpenStreams>().0.clone()
+}
+
+/// The streams and the window of the current step, which is an assertion about responses.
+pub(super) fn scope_of(world: &mut TrellisWorld) -> Scope {
+    Scope {
+        streams: streams_of(world),
+        window: Marks::message_window(world),
+        is_read_later: false,
+    }
+}
+
 /// The last messages of `stream` for reports. Their texts are left out unless `has_texts`.
 pub(super) fn messages_of(stream: &Stream, has_texts: bool) -> ClusterEvent {
-    let head = stream.messages.borrow();
-    let all = head
-        .iter()
-        .flat_map(|it| it.arrivals.iter().zip(&it.events));
-    let all: Vec<_> = all.filter(|(_, it)| !it.is_comment).collect();
+    let mut all = stream.messages();
+    all.retain(|message| !message.is_comment());
     let left_out = all.len().saturating_sub(MESSAGES_MAX);
-    let messages = all[left_out..].iter().map(|(arrival, message)| {
-        let ago_us = u64::try_from(arrival.elapsed().as_micros()).unwrap_or(u64::MAX);
-        let text = has_texts.then(|| shortened(&in_one_line(message), MESSAGE_CHARS_MAX));
+    let messages = all[left_out..].iter().map(|message| {
+        let ago_us =
+            u64::try_from(message.arrived.into_std().elapsed().as_micros()).unwrap_or(u64::MAX);
+        let text = has_texts.then(|| shortened(&message.in_one_line(), MESSAGE_CHARS_MAX));
         (ago_us, text.unwrap_or_default())
     });
     ClusterEvent::Messages {
@@ -84,8 +91,10 @@ async fn close(world: &mut TrellisWorld, request: RequestText, node: NodeRef) ->
     let name = world.resolve(&node).await?;
     let client = world.values()?.client(&name)?;
     let request = request_of(world, &request, None).await?;
+    let streams = streams_of(world);
     let label = client.rendered(&request, &Variables::new());
-    let closed = Call::close(&client, &request).await;
+    let closed = Call::close(&client, &request, &streams, Marks::last_action(world));
+    let closed = world.interruptible(closed).await?;
     let Some((call, response)) = closed.map_err(|error| unanswered(&client, &label, error))? else {
         return Err(StepError::mistake(format!(
             "{label} to {name} is no stream that a step has opened"

@@ -158,9 +158,7 @@ async fn add_rule(
     };
     let rule = serde_json::json!(rule);
     let request = Request::parse(SET_RULE).map_err(StepError::mistake)?;
-    let request = request
-        .with_media_type(JSON)
-        .with_body(data::placeholder(&rule.into()));
+    let request = request.with_doc_string(&data::placeholder(&rule.into()), Some(JSON));
     let response = fetch(world, &client, &request, &Variables::new(), ANSWER_WITHIN).await?;
     if response.answer.is_success {
         return Ok(());

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cucumber::gherkin::Step;
-use trellis_apps::{Response, Section};
+use trellis_apps::{ErrorKind, Response, Section};
 use trellis_harness::{
     phrase::{
         ConditionText, Declaration, Effect, NodesRef, RequestText, StatusCode, Topic, Within,
@@ -13,14 +13,18 @@ use trellis_harness::{
 use trellis_macros::phrase;
 use trellis_requests::{Request, Variables};
 use trellis_scenario::NodeValues;
-use trellis_watch::{Claim, Expectation, Quantifier};
+use trellis_watch::{Claim, Expectation, Quantifier, Scope};
 
 use super::{
     await_claim,
     effects::check_of_answer,
     exchanges::keep_polled,
-    last_answer::{forget_answer, keep_answer, keep_rest, require_reading_before_absence},
+    last_answer::{
+        forget_answer, keep_answer, keep_rest, note_assertion, require_reading_before_absence,
+        require_reading_of_error,
+    },
     outgoing::{body, request_of},
+    streams::scope_of,
 };
 
 const PHRASE: Declaration = Topic::Values.phrase();
@@ -69,6 +73,7 @@ pub(super) async fn await_status(
     within: Duration,
 ) -> Verdict {
     let expectation = claim.keep_responses();
+    expectation.set_scope(scope_of(world));
     let mut verdict = await_claim(world, values, claim, within).await;
     keep_last_exchanges(world, &expectation, &mut verdict);
     verdict
@@ -103,7 +108,7 @@ pub(super) fn keep_last_exchanges(
 /// Repeats a request until the responses of the nodes meet the condition.
 /// The request must be a GET, a HEAD, an `rpc` or `grpc` call, a stream, or a named request of the application file.
 /// If the step names a single node, its response is kept for `the answer has`.
-/// A stream of server-sent events is read as it arrives, as in `with / containing "event: shipped"`.
+/// On a [stream](streams.md), the condition gets the list of messages, and those from before the last `When` cannot meet it by themselves.
 ///
 /// ```gherkin
 /// Then NODE_1 answers GET /orders/7 with /status = shipped within 10 seconds
@@ -171,26 +176,44 @@ pub(super) async fn await_response(
     let values = world.values()?;
     let condition = condition_of(world, &condition.of_response())?;
     let reads_body = Section::of(&condition.value) == Some(Section::Body);
-    let (claim, expectation) =
-        Claim::of_responses(quantifier, request, variables, condition, values.size());
+    let (claim, expectation) = Claim::of_responses(
+        quantifier,
+        request,
+        variables,
+        condition.clone(),
+        values.size(),
+    );
+    let step = world.attempt.steps.begun;
+    expectation.set_scope(Scope {
+        is_read_later: is_one_node && world.attempt.plan.read_answers.contains(&step),
+        ..scope_of(world)
+    });
     forget_answer(world);
     let mut verdict = await_claim(world, &values, claim.among(nodes.kind()), within).await;
     let response = keep_last_exchanges(world, &expectation, &mut verdict);
-    let passed = verdict?;
-    if let Some(response) = response {
-        if expectation.overlooks_error(&response) {
-            let request = response.request.text();
-            world.report(&format!("note: the wait for {request} has ended at a response that `error` in the application file calls an error; if you expect a success, wait for a value that only a success has"));
-        }
-        // Of several nodes, a later step would judge whichever has responded last.
-        if is_one_node {
-            let rest = expectation.take_rest_of(&response);
-            keep_answer(world, response).await;
-            keep_rest(world, rest);
-            if !reads_body {
-                require_reading_before_absence(world);
-            }
-        }
+    let passed = verdict.map_err(|error| match expectation.doubt_of_opening() {
+        Some(doubt) if reads_body => error.with_text(format!("{error}\n{doubt}")),
+        _ => error,
+    })?;
+    // Of several nodes, a later step would judge whichever has responded last.
+    let Some(response) = response.filter(|_| is_one_node) else {
+        return Ok(passed);
+    };
+    let rest = expectation.take_rest_of(&response);
+    let response = keep_answer(world, response).await;
+    keep_rest(world, rest);
+    if !reads_body {
+        require_reading_before_absence(world);
+    } else if matches!(
+        response.error_kind(),
+        Some(ErrorKind::Declared | ErrorKind::JsonRpc)
+    ) {
+        let node = response.client.node().name();
+        let answer = response.masked(&response.answer.to_string());
+        let seen = format!("{node} answered {} with {answer}", response.sent.label);
+        require_reading_of_error(world, &seen, false);
+        let part = response.part_for(&condition).await?;
+        note_assertion(world, &condition.value, &part)?;
     }
     Ok(passed)
 }

@@ -41,7 +41,7 @@ impl Checker<'_> {
     fn chain_driver_command(&self, text: &Text) -> Checked<Request> {
         let raw = Spanned::new(text.span(), RawRequest::Short(text.get_ref().clone()));
         let command = self.request(&raw, None)?;
-        if !matches!(command.kind, RequestKind::Command(_)) || command.filter.is_some() {
+        if !matches!(command.kind, RequestKind::Command { .. }) || command.filter.is_some() {
             let error = self.at(text.span(), "a driver is a command without a filter");
             return Err(error.with_help("for example \"run python3 {{ app.dir }}/driver.py\""));
         }

@@ -108,7 +108,7 @@ impl Checker<'_> {
             ));
         }
         let request = self.parse_request(text, span)?;
-        let RequestKind::Command(text) = request.kind else {
+        let RequestKind::Command { line: text, .. } = request.kind else {
             unreachable!("it begins with `run`");
         };
         self.template(&text, span, Scope::CommandLine)?;

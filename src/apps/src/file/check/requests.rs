@@ -47,9 +47,11 @@ impl Checker<'_> {
                 let error = self.at(span.clone(), "only steps can use a stream");
                 return Err(error.with_help("give it a name in [requests]"));
             }
-            if request.rpc.is_some()
-                || request.is_text
-                || matches!(request.kind, RequestKind::Driver(_))
+            if request.is_text
+                || matches!(
+                    request.kind,
+                    RequestKind::JsonRpc { .. } | RequestKind::Driver(_)
+                )
             {
                 return Err(self.at(span.clone(), "a stream cannot be `rpc`, `driver` or `text`"));
             }
@@ -72,7 +74,9 @@ impl Checker<'_> {
             };
             self.template(&sampled(text), span, scope)?;
         }
-        if let Some(params) = request.rpc.as_ref().and_then(|it| it.params.as_ref()) {
+        if let RequestKind::JsonRpc { call, .. } = &request.kind
+            && let Some(params) = &call.params
+        {
             let sample = Escape::Json.render(&sampled(params), &self.variables);
             let checked = sample.map_or(Ok(()), |it| rpc::check_params(&it));
             checked.map_err(|error| self.at(span.clone(), error))?;
@@ -191,8 +195,7 @@ impl Checker<'_> {
                 let mut request = request.with_headers(headers.clone());
                 (request.answer_within, request.is_text) = (*answer_within, *text);
                 if *stream {
-                    let protocol = request.protocol;
-                    request = request.into_stream(protocol);
+                    request = request.into_stream(|_| true);
                 }
                 match body {
                     None => request,

@@ -1,26 +1,31 @@
 //! The request of a step, from its rendering to its response.
 //!
-//! A stream has arrived when its head has, and its body is the list of its messages so far. It outlives its call.
+//! A stream has arrived when its head has, and its body is the list of its messages so far. The
+//! stream outlives the call that has opened it.
 
-use std::{future::ready, pin::pin, sync::Arc, time::Duration};
+use std::{future::ready, ops::Range, sync::Arc, time::Duration};
 
 use futures::{FutureExt as _, future::BoxFuture};
-use node_http::{Connections, Departure, Event, EventStream, LastWord, Listener};
+use node_http::{Connections, Departure};
 use tokio::sync::watch;
-use trellis_clock::timeout;
+use trellis_clock::{Instant, timeout};
 use trellis_requests::{
-    DONE_WITHIN, Extent, Protocol, Received, Request, RequestError, Variables, conceal_cookies,
-    escape, events::last_beyond, streams::Stream,
+    DONE_WITHIN, Extent, Received, Request, RequestError, RequestKind, Variables, conceal_cookies,
+    escape, messages::Messages,
 };
 
 use super::{
     NodeClient, Rendered, Resend, Route,
     command::Printed,
-    response::{Response, streamed::doubt_of},
+    response::{
+        Response,
+        streamed::{Window, doubt_of},
+    },
     shown::Sent,
     stream::{
-        self, StreamUse, end_of, gap_of, has_restarted,
-        undeclared::{self, Earlier, Reuse},
+        Outgoing, Stream,
+        connection::{self, Opening},
+        registry::{Earlier, Identity, Reuse, Streams},
     },
 };
 
@@ -41,27 +46,42 @@ pub struct Call {
     /// What it sends.
     pub sent: Arc<Sent>,
     request: Arc<Request>,
-    stream: watch::Receiver<Option<EventStream>>,
-    /// Set if its request is declared as a stream.
-    shared: Option<Stream>,
-    /// Whether an earlier step has opened its stream in another way.
+    /// Set as soon as the response is known to be a stream.
+    stream: watch::Sender<Option<Arc<Stream>>>,
+    /// Whether an earlier step has opened its stream with other headers.
     is_second: bool,
 }
 
 /// How a request is sent.
-struct Manner {
+struct CallOptions {
+    streams: Streams,
     connections: Connections,
-    resend: Resend,
-    within: Duration,
-    /// Whether a stream of events is followed after that time.
-    keeps_streams: bool,
-    /// Whether its step waits for a response, and so does not ask for a new stream.
-    is_wait: bool,
-    reuse: Reuse,
+    timeout: Duration,
+    caller: Caller,
+}
+
+/// The kind of step that sends a request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Caller {
+    /// `I send`, which returns once a declared stream is open.
+    Send,
+    /// `I begin sending`, which sends exactly once and follows a stream to its end.
+    Background,
+    /// An assertion that polls, and follows a stream to its end.
+    Assertion(Reuse),
+}
+
+/// What a call still has to do after its request has been rendered.
+struct Prepared {
+    rendered: Arc<Rendered>,
+    identity: Identity,
+    /// The doc string of the step, for a stream that takes messages.
+    message: Option<Outgoing>,
 }
 
 impl Call {
-    /// A request on a new connection, which no keep-alive timeout can meet. A stream is read until it ends, or the time is over.
+    /// A request on a new connection, which no keep-alive timeout can meet. Server-sent events are
+    /// read until they end, or the time is over.
     ///
     /// # Errors
     /// A request that cannot be rendered.
@@ -69,26 +89,24 @@ impl Call {
         client: &NodeClient,
         request: &Request,
         variables: &Variables,
-        within: Duration,
+        streams: &Streams,
+        timeout: Duration,
     ) -> Result<(Self, Ending), RequestError> {
-        Self::prepare(client, request, variables, Manner::plain(within))
+        let options = CallOptions::new(streams, timeout, Caller::Send);
+        Self::prepare(client, request, variables, options)
     }
 
-    /// The same, but a stream is read for as long as it lasts.
+    /// The same for an assertion, which reads a stream for as long as that lasts.
     pub fn following(
         client: &NodeClient,
         request: &Request,
         variables: &Variables,
-        within: Duration,
+        streams: &Streams,
+        timeout: Duration,
         reuse: Reuse,
     ) -> Result<(Self, Ending), RequestError> {
-        let manner = Manner {
-            keeps_streams: true,
-            is_wait: true,
-            reuse,
-            ..Manner::plain(within)
-        };
-        Self::prepare(client, request, variables, manner)
+        let options = CallOptions::new(streams, timeout, Caller::Assertion(reuse));
+        Self::prepare(client, request, variables, options)
     }
 
     /// Sends `request` exactly once, without a time limit. Returns when it has been written to its connection, or its command has started.
@@ -98,19 +116,18 @@ impl Call {
     pub async fn begin(
         client: &NodeClient,
         request: Request,
+        streams: &Streams,
     ) -> Result<(Self, Ending), RequestError> {
         let departure = Departure::default();
-        let manner = Manner {
+        let options = CallOptions {
             connections: departure.connections(),
-            resend: Resend::Never,
-            keeps_streams: request.is_stream(),
-            ..Manner::plain(UNLIMITED)
+            ..CallOptions::new(streams, UNLIMITED, Caller::Background)
         };
         let (call, mut ending) =
-            Self::prepare(client, &request.without_limit(), &Variables::new(), manner)?;
+            Self::prepare(client, &request.without_limit(), &Variables::new(), options)?;
         // The first poll starts a command, and hands a request to a transport in memory.
         let has_left = async {
-            if call.shared.is_some() {
+            if call.is_declared_stream() {
                 call.stream_begins().await;
             } else if !call.is_command() && client.transport.is_none() {
                 departure.wait().await;
@@ -126,34 +143,66 @@ impl Call {
 
     /// Closes the stream of `request`, and returns all its messages. `None` if it is not open.
     ///
+    /// The messages prove no absence if an assertion has opened the stream only after `last_action`.
+    ///
     /// # Errors
     /// A request that cannot be rendered, or a filter that fails.
     pub async fn close(
         client: &NodeClient,
         request: &Request,
+        streams: &Streams,
+        last_action: Option<Window>,
     ) -> Result<Option<(Self, Response)>, RequestError> {
-        let Some((stream, sent)) = stream::close(client, client.own(request)?).await? else {
+        let Some((stream, sent)) = find(client, client.own(request)?, streams)? else {
             return Ok(None);
         };
-        let call = Self::of_stream(client, request, sent, stream);
-        let mut received = call.events(Extent::Whole, |all| all).expect("it has begun");
+        streams.close(&stream);
+        // The node may still send messages, or the result of a gRPC call.
+        stream.wait_for_end().await;
+        let extent = match last_action {
+            Some(action) if stream.is_later_than(action.start) => Extent::Late(action.step),
+            _ => Extent::Whole,
+        };
+        let mut received = stream.read(client, extent, |all| all);
         // This step asks for the past.
         received.outdated = None;
+        let call = Self {
+            client: client.clone(),
+            sent: Arc::new(sent),
+            request: Arc::new(request.clone()),
+            stream: watch::Sender::new(Some(stream)),
+            is_second: false,
+        };
         let response = call.read(received, DONE_WITHIN).await?;
         Ok(Some((call, response)))
     }
 
     /// Why the stream of `request` may lack messages. `None` also if no step has opened one.
-    pub fn doubt_of_stream(client: &NodeClient, request: &Request) -> Option<String> {
-        let own = client.own(request).ok().filter(|it| it.stream.is_some())?;
-        let (usage, _) = StreamUse::new(client, own, &Variables::new()).ok()?;
-        let gap = gap_of(client, &usage.stream).filter(|_| usage.is_known())?;
-        Some(format!("{}: {}", usage.stream.name, doubt_of(&gap)?))
+    pub fn doubt_of_stream(
+        client: &NodeClient,
+        request: &Request,
+        streams: &Streams,
+    ) -> Option<String> {
+        let (stream, _) = find(client, client.own(request).ok()?, streams).ok()??;
+        Some(format!(
+            "{}: {}",
+            stream.name,
+            doubt_of(&stream.gap(client)?)?
+        ))
+    }
+
+    /// Why its stream may lack the messages of `window`, if an assertion has opened it too late.
+    pub fn doubt_of_opening(&self, window: &Window) -> Option<String> {
+        let stream = self.stream()?;
+        let doubt = doubt_of(&Extent::Late(window.step.clone()))?;
+        stream
+            .is_later_than(window.start)
+            .then(|| format!("{}: {doubt}", stream.name))
     }
 
     /// Whether its request is declared as a stream.
-    pub fn is_shared(&self) -> bool {
-        self.shared.is_some()
+    pub fn is_declared_stream(&self) -> bool {
+        self.client.own(&self.request).is_ok_and(Request::is_stream)
     }
 
     /// Continues a message about a command that has no answer yet.
@@ -172,73 +221,102 @@ impl Call {
         own.is_ok_and(|it| it.port().is_none())
     }
 
-    fn is_grpc(&self) -> bool {
-        let own = self.client.own(&self.request);
-        own.is_ok_and(|it| it.protocol == Protocol::Grpc)
-    }
-
     /// Waits until the head of a stream has arrived, which is never for another response. Returns its status.
     pub async fn stream_begins(&self) -> u16 {
-        let mut stream = self.stream.clone();
-        let begun = stream.wait_for(Option::is_some).await.ok();
-        match begun.and_then(|it| it.as_ref().map(|it| it.status.as_u16())) {
-            Some(status) => status,
-            None => std::future::pending().await,
-        }
+        let mut stream = self.stream.subscribe();
+        drop(stream.wait_for(Option::is_some).await);
+        self.stream().expect("self owns the sender").status()
     }
 
-    /// If it is a stream, the response whose whole body are the events so far. That is for a time that the user has chosen.
+    /// The number of messages so far; `None` if no stream has begun.
+    pub fn message_count(&self) -> Option<usize> {
+        Some(self.stream()?.size().0)
+    }
+
+    /// A number that grows whenever anything arrives on its stream.
+    pub fn revision(&self) -> usize {
+        self.stream().map_or(0, |stream| stream.size().1)
+    }
+
+    /// If it is a stream, the response whose whole body is the messages so far. That is for a
+    /// period that the user has chosen.
     pub async fn cut_off(&self) -> Option<Result<Response, RequestError>> {
-        let received = self.events(Extent::Whole, |all| all)?;
+        self.snapshot(Extent::Whole, |all| all).await
+    }
+
+    /// Like [`Call::cut_off`], with only the messages in `range`.
+    pub async fn cut_to(&self, range: Range<usize>) -> Option<Result<Response, RequestError>> {
+        self.snapshot(Extent::Whole, |all| {
+            all.only(range.start..range.end.min(all.count()))
+        })
+        .await
+    }
+
+    /// If it is a stream, the response with the messages so far, which prove no absence.
+    pub async fn so_far(&self) -> Option<Result<Response, RequestError>> {
+        self.snapshot(Extent::Open, |all| all).await
+    }
+
+    /// Like [`Call::so_far`], without the first `searched` messages, except for their last `overlap_bytes`.
+    pub async fn since(
+        &self,
+        searched: usize,
+        overlap_bytes: usize,
+    ) -> Option<Result<Response, RequestError>> {
+        self.snapshot(Extent::Open, |all| {
+            all.after_searching(searched, overlap_bytes)
+        })
+        .await
+    }
+
+    fn stream(&self) -> Option<Arc<Stream>> {
+        self.stream.borrow().clone()
+    }
+
+    async fn snapshot(
+        &self,
+        extent: Extent,
+        select: impl FnOnce(Messages) -> Messages,
+    ) -> Option<Result<Response, RequestError>> {
+        let extent = if self.is_second {
+            Extent::Second
+        } else {
+            extent
+        };
+        let received = self.stream()?.read(&self.client, extent, select);
         Some(self.read(received, DONE_WITHIN).await)
-    }
-
-    /// If it is a stream, the response with the events that had arrived when it failed.
-    pub async fn before_failure(&self) -> Option<Result<Response, RequestError>> {
-        let received = self.events(Extent::Cut, |all| all)?;
-        Some(self.read(received, DONE_WITHIN).await)
-    }
-
-    /// The beginning of its stream, after [`Call::stream_begins`].
-    pub async fn so_far(&self) -> Result<Response, RequestError> {
-        self.since(0, 0).await
-    }
-
-    /// The same without the first `skipped` events, except for the last `overlap` bytes of those.
-    pub async fn since(&self, skipped: usize, overlap: usize) -> Result<Response, RequestError> {
-        let received = self.events(Extent::Open, |all| {
-            let repeated = last_beyond(&all[..skipped], overlap).len();
-            &all[skipped - repeated..]
-        });
-        self.read(received.expect("the stream has begun"), DONE_WITHIN)
-            .await
-    }
-
-    /// The number of events so far; `None` if no stream has begun.
-    pub fn event_count(&self) -> Option<usize> {
-        Some(self.stream.borrow().as_ref()?.events.len())
     }
 
     fn prepare(
         client: &NodeClient,
         request: &Request,
         variables: &Variables,
-        mut manner: Manner,
+        options: CallOptions,
     ) -> Result<(Self, Ending), RequestError> {
         let own = client.own(request)?;
-        if own.stream.is_some() {
-            let (usage, sent) = StreamUse::new(client, own, variables)?;
-            let call = Self::of_stream(client, request, sent, usage.stream.clone());
-            return Ok((call.clone(), call.use_stream(usage, manner).boxed()));
+        let (rendered, mut sent) = client.render_and_show(own, variables)?;
+        let mut message = None;
+        if let Some(body) = own.stream.as_ref().and_then(|it| it.message.clone()) {
+            let mut carrier = own.clone();
+            carrier.kind.set_body(body);
+            let (rendered, shown) = client.render_and_show(&carrier, variables)?;
+            message = Outgoing::from_body(&carrier, &rendered);
+            sent.body = shown.body;
         }
-        let (rendered, sent) = client.render_and_show(own, variables)?;
-        let listener = manner.connections.listener.insert(Listener::default());
-        let earlier = undeclared::earlier(client, own, &rendered, manner.reuse);
-        let stream = match &earlier {
-            Earlier::Same(stream) => stream.messages.clone(),
-            Earlier::None | Earlier::Other => listener.stream(),
+        let identity = Identity::new(client, own, &rendered);
+        let reuse = match options.caller {
+            Caller::Assertion(reuse) => reuse,
+            Caller::Send | Caller::Background => Reuse::Never,
         };
-        let rendered = Arc::new(rendered);
+        let (stream, is_second) = match options.streams.earlier(client, own, &identity, reuse) {
+            Earlier::None => (None, false),
+            Earlier::OtherUser(_) if !own.is_stream() => (None, true),
+            // A step that only opens the stream must be meant for the other user.
+            Earlier::OtherUser(_) if !options.is_assertion() && message.is_none() => {
+                return Err(RequestError::OtherUser);
+            }
+            Earlier::Same(stream) | Earlier::OtherUser(stream) => (Some(stream), false),
+        };
         let call = Self {
             client: NodeClient {
                 printed: own.port().is_none().then(Printed::default),
@@ -246,236 +324,220 @@ impl Call {
             },
             sent: Arc::new(sent),
             request: Arc::new(request.clone()),
-            stream,
-            shared: None,
-            is_second: matches!(earlier, Earlier::Other),
+            stream: watch::Sender::new(stream),
+            is_second,
         };
-        let own = call.clone();
-        let ending = async move {
-            let client = &own.client;
-            client.with_evidence(|it| {
-                (it.name, it.has_succeeded) = (client.name_of(&own.request), false);
-            });
-            let within = manner.within;
-            let received = own
-                .receive(&rendered, manner, earlier)
-                .await
-                .inspect_err(|_| {
-                    client.with_evidence(|it| it.unanswered = Some(client.name_of(&own.request)));
-                })?;
-            let response = own.read(received, within).await?;
-            let has_succeeded = response.answer.is_success;
-            let failed = match &*rendered {
-                Rendered::Command(command, input) if !has_succeeded => {
-                    Some(client.shell_command(escape::words(command), input.clone()))
-                }
-                _ => None,
+        let prepared = Prepared {
+            rendered: Arc::new(rendered),
+            identity,
+            message,
+        };
+        Ok((call.clone(), call.run(prepared, options).boxed()))
+    }
+
+    /// Gets the response, and notes the outcome for the evidence of a failure.
+    async fn run(self, prepared: Prepared, options: CallOptions) -> Result<Response, RequestError> {
+        if self.is_declared_stream() {
+            let received = self.receive(prepared, &options).await?;
+            return self.read(received, options.timeout).await;
+        }
+        let client = &self.client;
+        client.with_evidence(|it| {
+            it.name = client.name_of(&self.request);
+            it.has_succeeded = false;
+        });
+        let rendered = Arc::clone(&prepared.rendered);
+        let received = self.receive(prepared, &options).await.inspect_err(|_| {
+            client.with_evidence(|it| it.unanswered = Some(client.name_of(&self.request)));
+        })?;
+        let response = self.read(received, options.timeout).await?;
+        let has_succeeded = response.answer.is_success;
+        let failed_command = match &*rendered {
+            Rendered::Command(command, input) if !has_succeeded => {
+                Some(client.shell_command(escape::words(command), input.clone()))
+            }
+            _ => None,
+        };
+        client.with_evidence(|it| {
+            it.has_succeeded = has_succeeded;
+            it.failed_command = failed_command;
+        });
+        Ok(response)
+    }
+
+    /// Sends the request, unless an earlier step has opened its stream.
+    async fn receive(
+        &self,
+        prepared: Prepared,
+        options: &CallOptions,
+    ) -> Result<Received, RequestError> {
+        let Prepared {
+            rendered,
+            identity,
+            mut message,
+        } = prepared;
+        let client = &self.client;
+        let own = client.own(&self.request)?;
+        let time_limit = own.answer_within.unwrap_or(options.timeout);
+        let begun = Instant::now();
+        let earlier = self.stream();
+        // A stream that ends soon after this call has opened it still counts as open.
+        let had_ended = earlier
+            .as_ref()
+            .is_some_and(|stream| stream.end().is_some());
+        // Without an entry in the registry, the stream closes when this call is over.
+        let (stream, _guard) = if let Some(stream) = &earlier {
+            (Arc::clone(stream), None)
+        } else {
+            let route = options.route();
+            let opened =
+                match connection::open(client, own, &rendered, &mut message, route, time_limit)
+                    .await?
+                {
+                    Opening::Whole(received) => return Ok(*received),
+                    Opening::Open(opened) => *opened,
+                };
+            let (stream, guard) = Stream::start(
+                client,
+                &self.sent.label,
+                identity,
+                opened,
+                options.is_assertion(),
+            );
+            let guard = match stream.status() {
+                200..300 => options.streams.keep(client, &stream, guard),
+                _ => Some(guard),
             };
-            client.with_evidence(|it| {
-                (it.has_succeeded, it.failed_command) = (has_succeeded, failed);
-            });
-            Ok(response)
+            self.stream.send_replace(Some(Arc::clone(&stream)));
+            (stream, guard)
         };
-        Ok((call, ending.boxed()))
-    }
-
-    fn of_stream(client: &NodeClient, request: &Request, sent: Sent, stream: Stream) -> Self {
-        Self {
-            client: client.clone(),
-            sent: Arc::new(sent),
-            request: Arc::new(request.clone()),
-            stream: stream.messages.clone(),
-            shared: Some(stream),
-            is_second: false,
+        if let Some(message) = message {
+            timeout(time_limit, stream.write(message))
+                .await
+                .map_err(|_| RequestError::TimedOut(time_limit))??;
         }
-    }
-
-    async fn use_stream(self, usage: StreamUse, manner: Manner) -> Result<Response, RequestError> {
-        if !manner.is_wait {
-            usage.require_own_user()?;
+        if own.is_stream() {
+            return self.follow_declared(own, &stream, had_ended, options).await;
         }
-        let own = self.client.own(&self.request)?;
-        let within = own.answer_within.unwrap_or(manner.within);
-        let stream = usage.stream.clone();
-        // A stream that ends soon after this use has opened it still has its messages.
-        let had_ended = stream.end.borrow().is_some();
-        if let Some(refusal) = usage.run(&self.client, own, within).await? {
-            return self.read(refusal, manner.within).await;
-        }
-        let awaits_end = match own.protocol {
-            Protocol::Grpc => own.expected.is_some(),
-            Protocol::Socket => !manner.is_wait && own.expected >= Some(CLOSE_CODE_MIN),
-            Protocol::Plain => false,
+        let whole = if options.is_assertion() {
+            stream.whole_response().await?
+        } else {
+            let left = time_limit.saturating_sub(begun.elapsed());
+            match timeout(left, stream.whole_response()).await {
+                Ok(whole) => whole?,
+                Err(_) => return Ok(stream.read(client, Extent::Open, |all| all)),
+            }
         };
-        let is_of_earlier_start = had_ended && has_restarted(&self.client, &stream);
-        if awaits_end && (manner.is_wait || !is_of_earlier_start) {
-            return self.await_status(&stream, within, !manner.is_wait).await;
+        if earlier.is_none() {
+            options.streams.forget(&stream);
         }
-        if manner.keeps_streams || had_ended {
-            return Err(end_of(&stream).await);
-        }
-        self.so_far().await
+        Ok(whole)
     }
 
-    /// The whole response of a stream that is expected to end. If it `is_over` then, the next step begins a new one.
+    /// The response of a declared stream: its messages so far, or its status if that is expected.
+    async fn follow_declared(
+        &self,
+        own: &Request,
+        stream: &Arc<Stream>,
+        had_ended: bool,
+        options: &CallOptions,
+    ) -> Result<Received, RequestError> {
+        let expects_end = match own.kind {
+            RequestKind::Grpc { .. } => own.expected.is_some(),
+            RequestKind::WebSocket { .. } => {
+                !options.is_assertion() && own.expected >= Some(CLOSE_CODE_MIN)
+            }
+            _ => false,
+        };
+        // A stream that ended before the node restarted has a stale status, which a plain step
+        // must not report.
+        let ended_before_restart = had_ended && stream.has_restarted(&self.client);
+        if expects_end && (options.is_assertion() || !ended_before_restart) {
+            return self.await_status(own, stream, options).await;
+        }
+        if options.caller != Caller::Send || had_ended {
+            return Err(stream.wait_for_end().await.into());
+        }
+        Ok(stream.read(&self.client, Extent::Open, |all| all))
+    }
+
+    /// The whole response of a stream that is expected to end.
     async fn await_status(
         &self,
-        stream: &Stream,
-        within: Duration,
-        is_over: bool,
-    ) -> Result<Response, RequestError> {
-        let is_known = is_over && stream.progress.lock().has_seen_end;
-        let end = timeout(within, end_of(stream)).await;
-        let end = end.map_err(|_| RequestError::TimedOut(within))?;
-        let mut received = self.events(Extent::Whole, |all| all).expect("it has begun");
+        own: &Request,
+        stream: &Arc<Stream>,
+        options: &CallOptions,
+    ) -> Result<Received, RequestError> {
+        // An assertion keeps reading one call, while the step after `I send` begins a new one.
+        let ends_call = !options.is_assertion();
+        let was_read = ends_call && stream.has_seen_end();
+        let time_limit = own.answer_within.unwrap_or(options.timeout);
+        let end = async {
+            // A method that takes several messages may only succeed after the last of them.
+            if ends_call && own.expected == Some(0) {
+                drop(stream.write(Outgoing::End).await);
+            }
+            stream.wait_for_end().await
+        };
+        let end = timeout(time_limit, end)
+            .await
+            .map_err(|_| RequestError::TimedOut(time_limit))?;
+        let mut received = stream.read(&self.client, Extent::Whole, |all| all);
         let status = received.last_status.ok_or(end)?;
-        if is_known {
+        received.extent = Extent::Whole;
+        if was_read {
             // The step may mean a new call, so only the status is certain.
-            received.outdated = received.events.clone();
+            received.outdated = received.messages.as_ref().map(Messages::count);
             received.extent = Extent::Ended("an earlier step has read all of it".to_owned());
-        } else {
-            received.extent = Extent::Whole;
         }
         received.answer.status = status;
         received.answer.is_success = status == 0;
-        let open = self.client.own(&self.request)?.open.upgrade();
-        if let Some(open) = open.filter(|_| is_over) {
-            open.open
-                .lock()
-                .retain(|_, (it, _)| !it.end.same_channel(&stream.end));
+        if ends_call {
+            options.streams.close(stream);
         }
-        self.read(received, within).await
+        Ok(received)
     }
 
-    /// The response, or the stream of an `earlier` step.
-    async fn receive(
-        &self,
-        rendered: &Arc<Rendered>,
-        manner: Manner,
-        earlier: Earlier,
-    ) -> Result<Received, RequestError> {
-        let own = self.client.own(&self.request)?;
-        let send = |request: Request, within| {
-            let client = self.client.clone();
-            let rendered = Arc::clone(rendered);
-            let connections = manner.connections;
-            async move {
-                let route = Route {
-                    connections: Some(&connections),
-                    resend: manner.resend,
-                };
-                (client.send_rendered(&request, &rendered, route, within)).await
-            }
-        };
-        if own.port().is_none() {
-            return send(own.clone(), manner.within).await;
-        }
-        let mut whole = pin!(async {
-            if let Earlier::Same(stream) = earlier {
-                return undeclared::rest_of(&stream).await;
-            }
-            let mut whole = send(own.clone().without_limit(), UNLIMITED).boxed();
-            let status = tokio::select! {
-                biased;
-                received = &mut whole => return received,
-                status = self.stream_begins() => status,
-            };
-            if !matches!(status, 200..300) {
-                return whole.await;
-            }
-            let label = &self.sent.label;
-            undeclared::keep(
-                &self.client,
-                own,
-                rendered,
-                label,
-                self.stream.clone(),
-                whole,
-            )
-            .await
-        });
-        let within = own.answer_within.unwrap_or(manner.within);
-        if let Ok(received) = timeout(within, &mut whole).await {
-            return received;
-        }
-        match self.events(Extent::Open, |all| all) {
-            Some(_) if manner.keeps_streams => whole.await,
-            Some(received) => Ok(received),
-            None => Err(RequestError::TimedOut(within)),
-        }
-    }
-
-    fn events(
-        &self,
-        extent: Extent,
-        select: impl FnOnce(&[Event]) -> &[Event],
-    ) -> Option<Received> {
-        // Before the messages, so that none is missing from a stream that has ended.
-        let gap = self.shared.as_ref().and_then(|it| gap_of(&self.client, it));
-        let mut outdated = None;
-        let (status, headers, events, is_empty, last_word) = {
-            let stream = self.stream.borrow();
-            let stream = stream.as_ref()?;
-            if let Some(shared) = &self.shared {
-                let mut progress = shared.progress.lock();
-                if has_restarted(&self.client, shared) {
-                    outdated = Some(stream.events[..progress.read].into());
-                } else {
-                    progress.read = stream.events.len();
-                    progress.has_seen_end = matches!(gap, Some(Extent::Ended(_)));
-                }
-            }
-            let events = select(&stream.events).into();
-            (
-                stream.status,
-                stream.headers.clone(),
-                events,
-                stream.events.is_empty(),
-                stream.last_word.clone(),
-            )
-        };
-        let last_status = last_word.as_ref().map(|it| it.status);
-        if let Some(LastWord {
-            status,
-            result: Some(json),
-        }) = last_word.filter(|_| is_empty)
-        {
-            let mut received = Received::of_grpc(status, headers, json);
-            received.last_status = last_status;
-            return Some(received);
-        }
-        let mut received = Received::of_messages(status, headers, events);
-        if self.is_command() || self.is_grpc() {
-            (received.answer.status, received.http_status) = (0, None);
-        }
-        received.last_status = last_status;
-        received.outdated = outdated;
-        received.extent = match gap {
-            Some(gap) => gap,
-            None if self.is_second => Extent::Second,
-            None if is_empty && self.is_command() => Extent::Unconnected,
-            None => extent,
-        };
-        Some(received)
-    }
-
-    async fn read(&self, received: Received, within: Duration) -> Result<Response, RequestError> {
+    async fn read(&self, received: Received, timeout: Duration) -> Result<Response, RequestError> {
         conceal_cookies(&received.headers);
-        let mut response = Response::read(&self.client, &self.request, received, within).await?;
+        let mut response = Response::read(&self.client, &self.request, received, timeout).await?;
         response.sent = Arc::clone(&self.sent);
         Ok(response)
     }
 }
 
-impl Manner {
-    fn plain(within: Duration) -> Self {
+impl CallOptions {
+    fn new(streams: &Streams, timeout: Duration, caller: Caller) -> Self {
         Self {
+            streams: streams.clone(),
             connections: Connections::default(),
-            resend: Resend::IfSafe,
-            within,
-            keeps_streams: false,
-            is_wait: false,
-            reuse: Reuse::Never,
+            timeout,
+            caller,
         }
     }
+
+    fn is_assertion(&self) -> bool {
+        matches!(self.caller, Caller::Assertion(_))
+    }
+
+    fn route(&self) -> Route<'_> {
+        Route {
+            connections: Some(&self.connections),
+            resend: match self.caller {
+                Caller::Background => Resend::Never,
+                Caller::Send | Caller::Assertion(_) => Resend::IfSafe,
+            },
+        }
+    }
+}
+
+/// The stream that an earlier step has opened for `own`, and that request as reports show it.
+fn find(
+    client: &NodeClient,
+    own: &Request,
+    streams: &Streams,
+) -> Result<Option<(Arc<Stream>, Sent)>, RequestError> {
+    let (rendered, sent) = client.render_and_show(own, &Variables::new())?;
+    let stream = streams.find(own, &Identity::new(client, own, &rendered));
+    Ok(stream.map(|stream| (stream, sent)))
 }

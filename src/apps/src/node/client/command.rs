@@ -44,7 +44,7 @@ impl NodeClient {
 }
 
 impl Printed {
-    fn push(&self, bytes: &[u8]) {
+    pub(super) fn push(&self, bytes: &[u8]) {
         let mut kept = self.0.lock();
         kept.extend(bytes);
         if let Some(surplus @ 1..) = kept.len().checked_sub(PRINTED_BYTES_MAX) {
@@ -52,14 +52,6 @@ impl Printed {
             let rest = kept[surplus..].iter().position(|it| *it == b'\n');
             let start = rest.map_or(kept.len(), |it| surplus + it + 1);
             kept.drain(..start);
-        }
-    }
-
-    /// Reads `pipe` to its end.
-    pub(super) async fn follow(&self, mut pipe: impl AsyncRead + Unpin) {
-        let mut buffer = vec![0; PRINTED_BYTES_MAX];
-        while let Ok(count @ 1..) = pipe.read(&mut buffer).await {
-            self.push(&buffer[..count]);
         }
     }
 

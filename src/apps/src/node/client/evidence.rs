@@ -60,7 +60,10 @@ impl NodeClient {
                 for (name, value) in http.headers().iter().filter(|(_, it)| !it.is_sensitive()) {
                     words.extend(["-H".to_owned(), format!("{name}: {}", value.to_str().ok()?)]);
                 }
-                let input = rendered.body().filter(|it| !it.is_empty());
+                let input = rendered
+                    .body()
+                    .filter(|it| !it.is_empty())
+                    .map(String::from_utf8_lossy_owned);
                 if input.is_some() {
                     words.extend(["--data-binary", "@-"].map(str::to_owned));
                 }

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use node_http::{Connections, SendError, accept_gzip, body_for, client_instead_of};
+use node_http::{Connections, OpenResponse, SendError, accept_gzip, client_instead_of};
 use readable::conceal_all_of;
-use reqwest::{StatusCode, header::HeaderMap};
-use trellis_requests::{BYTES_MAX, Received, Request, conceal_quoted, cookies_in};
+use reqwest::{StatusCode, Upgraded, header::HeaderMap};
+use trellis_requests::{
+    BYTES_MAX, Received, Request, conceal_quoted, cookies_in, messages::has_events,
+};
 use url::Position;
 
 use super::{
@@ -43,25 +45,98 @@ pub type Transport = Arc<
     dyn Fn(&reqwest::Request) -> BoxFuture<'static, Result<Response, RequestError>> + Send + Sync,
 >;
 
+/// Which responses are handed to the caller as soon as their head has arrived.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum KeepOpen {
+    Nothing,
+    /// Server-sent events, which only the head of the response reveals.
+    Events,
+    /// Any successful response, because the request is declared as a stream.
+    Success,
+    /// A connection that the node switches to another protocol.
+    Upgrade,
+}
+
+/// The result of an exchange. `T` is a response that has been read to its end.
+pub(super) enum Reply<T = Box<Received>> {
+    Whole(T),
+    Open(Box<OpenResponse>),
+    Upgraded(Box<(HeaderMap, Upgraded)>),
+}
+
+struct WholeResponse {
+    status: StatusCode,
+    headers: HeaderMap,
+    body: Vec<u8>,
+    trailers: HeaderMap,
+}
+
+impl KeepOpen {
+    fn applies_to(self, response: &OpenResponse) -> bool {
+        match self {
+            Self::Nothing => false,
+            Self::Events => has_events(&response.headers) && !response.status.is_redirection(),
+            // A page in place of a WebSocket may never end.
+            Self::Success | Self::Upgrade => response.status.is_success(),
+        }
+    }
+}
+
 impl NodeClient {
-    /// Sends `http`, the rendered form of `request`.
-    pub(super) async fn exchange(
+    /// Sends `http`, the rendered form of `request`, and reads the whole response.
+    pub(super) async fn exchange_whole(
         &self,
         request: &Request,
         http: &reqwest::Request,
         route: Route<'_>,
     ) -> Result<Received, RequestError> {
+        match self
+            .exchange(request, http, route, KeepOpen::Nothing)
+            .await?
+        {
+            Reply::Whole(received) => Ok(*received),
+            Reply::Open(_) | Reply::Upgraded(_) => unreachable!("no response is kept open"),
+        }
+    }
+
+    /// Sends `http`, the rendered form of `request`. Every request and every stream begins here.
+    pub(super) async fn exchange(
+        &self,
+        request: &Request,
+        http: &reqwest::Request,
+        route: Route<'_>,
+        keep_open: KeepOpen,
+    ) -> Result<Reply, RequestError> {
         let mut redirected = None;
         let mut redirects = 0;
         loop {
             let current: &reqwest::Request = redirected.as_deref().unwrap_or(http);
-            let (status, headers, body) = self.deliver(current, route).await?;
+            let reply = self.deliver(current, route, keep_open).await?;
 
             let url = current.url();
-            if let Some(jar) = &request.cookies {
-                jar.store(&self.node, url, &headers);
+            if let Some(jar) = request
+                .kind
+                .destination()
+                .and_then(|to| to.cookies.as_ref())
+            {
+                let headers = match &reply {
+                    Reply::Whole(response) => &response.headers,
+                    Reply::Open(response) => &response.headers,
+                    Reply::Upgraded(upgraded) => &upgraded.0,
+                };
+                jar.store(&self.node, url, headers);
             }
-            if request.follows_redirects
+            let WholeResponse {
+                status,
+                headers,
+                body,
+                trailers,
+            } = match reply {
+                Reply::Whole(response) => response,
+                Reply::Open(response) => return Ok(Reply::Open(response)),
+                Reply::Upgraded(upgraded) => return Ok(Reply::Upgraded(upgraded)),
+            };
+            if request.follows_redirects()
                 && redirects < REDIRECTS_MAX
                 && let Some(next) = redirect::within_node(url, http, status, &headers)
             {
@@ -73,6 +148,7 @@ impl NodeClient {
             }
             let location = redirect::location(url, status, &headers);
             let mut received = Received::of_response(status, headers, &body);
+            received.add_trailers(&trailers);
             received.was_redirected = url != http.url();
             received.location = location;
             if matches!(route.resend, Resend::AsLoad) {
@@ -81,7 +157,7 @@ impl NodeClient {
                 conceal_quoted(&received.headers, &received.answer.text);
                 received.target = Some(url[Position::BeforePath..Position::AfterQuery].to_owned());
             }
-            return Ok(received);
+            return Ok(Reply::Whole(Box::new(received)));
         }
     }
 
@@ -89,21 +165,28 @@ impl NodeClient {
         &self,
         http: &reqwest::Request,
         route: Route<'_>,
-    ) -> Result<Response, RequestError> {
+        keep_open: KeepOpen,
+    ) -> Result<Reply<WholeResponse>, RequestError> {
         let kept = route.connections.zip(Connections::address_of(http.url()));
         let mut is_first = true;
         loop {
             let sent = if let Some(transport) = &self.transport {
-                transport(http).await
-            } else if let Some((connections, address)) = kept {
-                let sent = connections.send(address, http, BYTES_MAX).await;
-                sent.map_err(unanswered).map(|response| {
-                    let (head, body) = response.into_parts();
-                    (head.status, head.headers, body)
+                transport(http).await.map(|(status, headers, body)| {
+                    Reply::Whole(WholeResponse {
+                        status,
+                        headers,
+                        body,
+                        trailers: HeaderMap::new(),
+                    })
                 })
+            } else if let Some((connections, address)) = kept {
+                match connections.send(address, http, BYTES_MAX).await {
+                    Ok(response) => read(response, Some(connections), keep_open).await,
+                    Err(error) => Err(unanswered(error)),
+                }
             } else {
                 // Boxed, so that the other way does not pay for its size.
-                let sent: BoxFuture<_> = Box::pin(self.by_client(http, route));
+                let sent: BoxFuture<_> = Box::pin(self.by_client(http, route, keep_open));
                 sent.await
             };
             let may_resend = match route.resend {
@@ -132,46 +215,53 @@ impl NodeClient {
             .map_or_else(node_http::client, |it| it.config.client())
     }
 
-    /// Sends `http` for a response that stays open. The inner error is a whole response with another status than a success.
-    pub(super) async fn begin_response(
-        &self,
-        own: &Request,
-        http: reqwest::Request,
-    ) -> Result<Result<reqwest::Response, Received>, RequestError> {
-        let url = http.url().clone();
-        // A kept connection may be that to an earlier start of the node.
-        let sent = self.another_http_client().execute(http);
-        let response = node_http::without_redirects(sent).await.map_err(failed)?;
-        if let Some(jar) = &own.cookies {
-            jar.store(&self.node, &url, response.headers());
-        }
-        let status = response.status();
-        if status.is_success() || status == StatusCode::SWITCHING_PROTOCOLS {
-            return Ok(Ok(response));
-        }
-        let headers = response.headers().clone();
-        let body = node_http::body(response, BYTES_MAX).await?;
-        Ok(Err(Received::of_response(status, headers, &body)))
-    }
-
     async fn by_client(
         &self,
         http: &reqwest::Request,
         route: Route<'_>,
-    ) -> Result<Response, RequestError> {
+        keep_open: KeepOpen,
+    ) -> Result<Reply<WholeResponse>, RequestError> {
         let mut outgoing = copy(http);
         if let Some(connections) = route.connections {
             connections.prepare_for_client(&mut outgoing);
         }
         accept_gzip(outgoing.headers_mut());
-        let sent = client_instead_of(&self.http, || self.another_http_client()).execute(outgoing);
-        let response = node_http::without_redirects(sent).await.map_err(failed)?;
-        let listener = route.connections.and_then(|it| it.listener.as_ref());
-        let status = response.status();
-        let headers = response.headers().clone();
-        let body = body_for(listener, response, BYTES_MAX).await?;
-        Ok((status, headers, body))
+        let client = match keep_open {
+            // A connection of the shared client may be one to an earlier start of the node.
+            KeepOpen::Success | KeepOpen::Upgrade => self.another_http_client(),
+            _ => client_instead_of(&self.http, || self.another_http_client()),
+        };
+        let response = node_http::without_redirects(client.execute(outgoing))
+            .await
+            .map_err(failed)?;
+        if keep_open == KeepOpen::Upgrade && response.status() == StatusCode::SWITCHING_PROTOCOLS {
+            let headers = response.headers().clone();
+            let upgraded = response.upgrade().await.map_err(failed)?;
+            return Ok(Reply::Upgraded(Box::new((headers, upgraded))));
+        }
+        read(OpenResponse::new(response, BYTES_MAX)?, None, keep_open).await
     }
+}
+
+/// Reads the body of `response`, unless it is to stay open.
+async fn read(
+    mut response: OpenResponse,
+    connections: Option<&Connections>,
+    keep_open: KeepOpen,
+) -> Result<Reply<WholeResponse>, RequestError> {
+    if keep_open.applies_to(&response) {
+        return Ok(Reply::Open(Box::new(response)));
+    }
+    let body = response.read_to_end().await?;
+    Ok(Reply::Whole(WholeResponse {
+        status: response.status,
+        trailers: std::mem::take(&mut response.trailers),
+        headers: match connections {
+            Some(connections) => connections.recycle(response),
+            None => response.headers,
+        },
+        body,
+    }))
 }
 
 pub(super) fn copy(http: &reqwest::Request) -> reqwest::Request {

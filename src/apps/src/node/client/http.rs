@@ -6,7 +6,7 @@ use reqwest::{
 };
 use trellis_domain::Credential;
 use trellis_requests::{
-    Escape, FORM, Filled, HTTP, JSON, METRICS, Protocol, Request, RequestKind, data, grpc,
+    Body, Destination, Escape, FORM, Filled, HTTP, JSON, METRICS, Request, RequestKind, data, grpc,
 };
 use url::{Url, form_urlencoded};
 
@@ -19,29 +19,35 @@ impl NodeClient {
         request: &Request,
         render: &dyn Fn(&str, Escape) -> Result<String, RequestError>,
     ) -> Result<reqwest::Request, RequestError> {
-        let RequestKind::Http {
-            method,
+        let Destination {
             port,
             path,
             headers,
-            body,
-        } = &request.kind
-        else {
-            unreachable!("the caller runs commands")
+            ..
+        } = request
+            .kind
+            .destination()
+            .expect("the caller runs commands");
+        let method = match &request.kind {
+            RequestKind::Http { method, .. } => method,
+            RequestKind::WebSocket { .. } => &Method::GET,
+            _ => &Method::POST,
         };
+        let body = request.kind.body();
         let port = if request.finds_metrics_port {
             self.port_or_http(METRICS)
-        } else if port == grpc::PORT && request.protocol == Protocol::Grpc {
+        } else if port == grpc::PORT && request.is_grpc() {
             self.port_or_http(grpc::PORT)
         } else {
             port
         };
         let path = Filled::from_template(&render(path, Escape::Url)?).path();
         let mut url = self.url(port, &path.map_err(RequestError::InvalidPath)?)?;
-        let encoded = request.payload.as_ref().map(|payload| {
-            payload.encode(|text| render(text, Escape::Nothing).map(|it| data::fill_text(&it)))
-        });
-        let mut encoded = encoded.transpose()?;
+        let plain = |text: &str| render(text, Escape::Nothing).map(|it| data::fill_text(&it));
+        let mut encoded = match body.as_deref() {
+            Some(Body::Payload(payload)) => Some(payload.encode(plain)?),
+            _ => None,
+        };
         // As in a browser, the fields of such a form are the query.
         let has_no_body = matches!(*method, Method::GET | Method::HEAD);
         if let Some((_, fields)) = encoded.take_if(|(kind, _)| has_no_body && kind == FORM) {
@@ -64,15 +70,21 @@ impl NodeClient {
             );
         }
         let has = |header: &str| headers.keys().any(|it| it.eq_ignore_ascii_case(header));
-        let body = body
-            .as_ref()
-            .map(|it| render(it, Escape::of_body(it, headers)));
-        let body = body
-            .transpose()?
-            .map(|it| Filled::from_template(&it).body(headers));
-        let body = match encoded {
-            Some((content_type, bytes)) => Some((Some(content_type), bytes)),
-            None => body.map(|text| (None, text.into_bytes())),
+        let body = match body.as_deref() {
+            Some(Body::Text(template)) => {
+                let text = render(template, Escape::of_body(template, headers))?;
+                Some((
+                    None,
+                    Filled::from_template(&text).body(headers).into_bytes(),
+                ))
+            }
+            Some(Body::Binary {
+                template,
+                is_base64,
+            }) => Some((None, Body::decode_binary(&plain(template)?, *is_base64)?)),
+            Some(Body::Payload(_)) | None => {
+                encoded.map(|(content_type, bytes)| (Some(content_type), bytes))
+            }
         };
         // Strict servers refuse these methods without a length (RFC 9110, 8.6).
         let expects_body = matches!(*method, Method::POST | Method::PUT | Method::PATCH);

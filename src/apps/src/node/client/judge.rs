@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use parking_lot::MutexGuard;
 use trellis_requests::{
-    Answer, Fields, Guess, Protocol, Purpose, Received, Request, RequestKind, Sign, is_empty,
-    is_only_error, rpc,
+    Answer, Fields, Guess, Purpose, Received, Request, RequestKind, Sign, is_empty, is_only_error,
+    rpc,
 };
 
 use super::{NodeClient, RequestError};
@@ -58,9 +58,9 @@ impl NodeClient {
         purpose: Purpose,
         within: Duration,
     ) -> Result<(), RequestError> {
-        let is_command = matches!(request.kind, RequestKind::Command(_));
+        let is_command = matches!(request.kind, RequestKind::Command { .. });
         if !received.answer.is_success
-            || received.events.is_some()
+            || received.messages.is_some()
             || is_command && request.expected.is_some()
         {
             return Ok(());
@@ -84,7 +84,10 @@ impl NodeClient {
         let is_served = purpose == Purpose::Ready
             && request.filter.is_none()
             && (is_command || Fields::of(body).rejects_request());
-        let is_error = if request.rpc.is_some() || request.protocol == Protocol::Grpc {
+        let is_error = if matches!(
+            request.kind,
+            RequestKind::JsonRpc { .. } | RequestKind::Grpc { .. }
+        ) {
             false
         } else if rpc::is_error(body) {
             !request.reads("error")

@@ -9,8 +9,7 @@ use node_http::Connections;
 use readable::without_values;
 use trellis_clock::timeout;
 use trellis_requests::{
-    Answer, Protocol, Received, Request, RequestKind, ValueRef, Variables, cookie_values,
-    json::Value, quotes,
+    Answer, Received, Request, RequestKind, ValueRef, Variables, cookie_values, json::Value, quotes,
 };
 
 use super::{
@@ -65,12 +64,12 @@ impl RepeatedRequest {
     /// Whether each use of it starts a program.
     pub fn is_command(&self) -> bool {
         let own = self.client.own(&self.request);
-        own.is_ok_and(|it| matches!(it.kind, RequestKind::Command(_)))
+        own.is_ok_and(|it| matches!(it.kind, RequestKind::Command { .. }))
     }
 
     /// Whether it is a message on a WebSocket, to which no standard requires a reply.
     pub fn is_message(&self) -> bool {
-        self.request.speaks(Protocol::Socket)
+        self.request.is_websocket()
     }
 
     /// Whether `answer` looks like an error, and may be a success all the same.

@@ -1,8 +1,9 @@
 //! The response to the request of a step. Conditions read its status, its headers and its body.
 
 pub(crate) mod collected;
+pub(crate) mod errors;
 mod header_case;
-pub(super) mod streamed;
+pub(crate) mod streamed;
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,12 +11,13 @@ use futures::future::BoxFuture;
 use readable::{is_received, joined, without_values};
 use reqwest::header::HeaderMap;
 use trellis_requests::{
-    Answer, Code, Condition, DONE_WITHIN, Fields, Filter, Incomparable, Protocol, Received,
-    Request, RequestError, TextForm, ValueRef, cookie_values, cookies_in, events, fields_of,
-    grpc::{STATUSES, is_about_names},
+    Answer, Code, Condition, DONE_WITHIN, Fields, Filter, Incomparable, Received, Request,
+    RequestError, TextForm, ValueRef, cookie_values, cookies_in, fields_of,
+    grpc::{self, STATUSES, is_about_names},
     has_text, header_object, is_set,
     json::{self, Map, Value},
-    quotes, streams,
+    quotes,
+    undecoded::{self, Reading},
 };
 
 use self::{
@@ -70,8 +72,8 @@ pub struct Part {
     pub hides_error: bool,
     /// Whether that filter reads a plain value beside the error, such as the state of a failed job.
     pub reads_data: bool,
-    /// Whether it comes from a list with bytes that are invalid in their encoding.
-    is_undecoded: bool,
+    /// Why neither the value nor its absence proves anything, if that depends on unknown data.
+    pub unknown: Option<String>,
 }
 
 impl Section {
@@ -125,7 +127,12 @@ impl Response {
             .await?;
         let spelling = client.spelling();
         spelling.learn_from(request, own, &judged, within).await;
-        let answer = judged.read(own, within).await?;
+        // A wait gets here at every poll, so the value of a stream is only built where it is read.
+        let answer = if judged.messages.is_some() && own.filter.is_none() {
+            judged.answer
+        } else {
+            judged.read(own, within).await?
+        };
         Ok(Self {
             client: client.clone(),
             request: request.clone(),
@@ -155,19 +162,21 @@ impl Response {
 
     /// Whether `part` is in its unfiltered body, in a string of its JSON, or in its events.
     pub fn contains(&self, part: &str) -> bool {
-        match &self.received.events {
-            Some(all) if self.has_events() => events::contain(all, part),
-            Some(all) => streams::contain(all, part),
+        match &self.received.messages {
+            Some(messages) => messages.contain(part),
             None => has_text(self.answer.text.trim(), part),
         }
     }
 
     /// Whether `text` is its body, or the string that its JSON or the filter of its request gives.
     pub fn is(&self, text: &str) -> bool {
-        let events = self.received.events.as_ref().filter(|_| self.has_events());
         self.answer.text.trim() == text
             || self.answer.value.as_str() == Some(text)
-            || events.is_some_and(|it| events::are(it, text))
+            || self
+                .received
+                .messages
+                .as_ref()
+                .is_some_and(|it| it.are_spelt(text))
     }
 
     /// Whether `found`, its [part](Response::part_for) for `condition`, is known to meet that.
@@ -186,7 +195,9 @@ impl Response {
     /// What was `found` at `value`, for a message. Of a whole stream, that is its last events.
     pub fn shown_part(&self, value: &ValueRef, found: Option<&Value>, chars_max: usize) -> String {
         if let Some(messages) = self.last_events(chars_max) {
-            if found == Some(&self.answer.value) && !self.request.has_filter() {
+            let is_whole =
+                value.filter().is_none() && value.pointer().is_some_and(|it| it.len() <= 1);
+            if is_whole && Section::of(value) == Some(Section::Body) && !self.request.has_filter() {
                 return messages;
             }
             let found = found.map_or("missing".to_owned(), |it| json::shown_up_to(it, chars_max));
@@ -202,8 +213,39 @@ impl Response {
 
     /// Why a search for `text` that finds nothing proves nothing.
     pub fn doubt_of_absence(&self, text: &str) -> Option<String> {
-        let undecoded = doubt_of_encoding(text).filter(|_| self.received.is_undecoded);
-        self.doubt_of_rest().or(self.unread()).or(undecoded)
+        self.doubt_of_rest()
+            .or(self.unread())
+            .or_else(|| self.received.doubt_of_absence(text))
+    }
+
+    /// Why the value `found` at `value` cannot be recorded or compared, if it has undecoded parts.
+    ///
+    /// If the step `needs_all_fields`, as a test for equality does, a dropped field matters too.
+    pub fn doubt_of_value(
+        &self,
+        value: &ValueRef,
+        found: Option<&Value>,
+        needs_all_fields: bool,
+    ) -> Option<String> {
+        let parts = self
+            .received
+            .undecoded_for(value.pointer().unwrap_or_default());
+        undecoded::doubt_of_value(&parts, &self.reading(value, found), needs_all_fields)
+    }
+
+    fn reading<'a>(&'a self, value: &'a ValueRef, found: Option<&'a Value>) -> Reading<'a> {
+        let own = self.client.own(&self.request).unwrap_or(&self.request);
+        let filter = match (&own.filter, value.filter()) {
+            (Some(first), Some(second)) => Some(first.code().followed_by(second)),
+            (Some(only), None) => Some(only.code().clone()),
+            (None, only) => only.cloned(),
+        };
+        Reading {
+            filter,
+            pointer: value.pointer().unwrap_or_default(),
+            found,
+            text: &self.answer.text,
+        }
     }
 
     /// The values of a header, with commas between them.
@@ -283,14 +325,99 @@ impl Response {
     /// A filter that fails.
     pub fn part<'a>(&'a self, value: &'a ValueRef) -> BoxFuture<'a, Result<Part, RequestError>> {
         Box::pin(async move {
-            let section = Section::of(value).unwrap_or(Section::Body);
-            if section == Section::Body
-                && let Some(part) = self.in_list(value).await?
-            {
-                return Ok(part);
+            let expanded = self.with_list_for(value).await?;
+            let response = expanded.as_ref().unwrap_or(self);
+            let mut part = response.find(value).await?;
+            if Section::of(value).is_none_or(|section| section == Section::Body) {
+                part.unknown = response.doubt_of_value(value, part.value.as_ref(), false);
             }
+            Ok(part)
+        })
+    }
+
+    /// The part that `condition` tests. A header has no type, so `3` is a number if the condition needs one.
+    ///
+    /// # Errors
+    /// A filter that fails.
+    pub async fn part_for(&self, condition: &Condition) -> Result<Part, RequestError> {
+        let expanded = self.with_list_for(&condition.value).await?;
+        let response = expanded.as_ref().unwrap_or(self);
+        let mut part = response.tested_part(condition).await?;
+        match Section::of(&condition.value) {
+            Some(Section::Body) => {
+                let holds = self.meets(condition, part.value.as_ref());
+                part.unknown = response.doubt_of_undecoded(condition, part.value.as_ref(), holds);
+                if self.is_list() && holds {
+                    part.doubt = self.doubt_of_messages(condition).await.or(part.doubt);
+                }
+            }
+            Some(Section::Headers | Section::Cookies) => {
+                if condition.test(part.value.as_ref()).is_err()
+                    && let Some(text) = part.value.as_ref().and_then(Value::as_str)
+                    && let Ok(typed) = json::parse_json(text)
+                {
+                    part.value = Some(typed);
+                }
+                if let Some(doubt) = self.doubt_of_headers()
+                    && (part.value.is_none()
+                        || condition.needs_all_messages()
+                            && !condition.is_met_by_presence(part.value.as_ref()))
+                {
+                    part.unknown = Some(doubt);
+                }
+            }
+            Some(Section::Status) => {
+                part.doubt = self.doubt_of_status();
+                let name = self.status_name_for(condition);
+                part.value = name.map(Into::into).or(part.value);
+            }
+            None => {}
+        }
+        Ok(part)
+    }
+
+    /// Why the result of `condition` proves nothing, if it depends on data that is not in the answer.
+    fn doubt_of_undecoded(
+        &self,
+        condition: &Condition,
+        found: Option<&Value>,
+        holds: bool,
+    ) -> Option<String> {
+        if let Some(text) = searched_in_body(condition, &self.request)
+            && (self.is_list() || found.is_some_and(Value::is_string))
+        {
+            return if holds {
+                None
+            } else {
+                self.received.doubt_of_absence(text)
+            };
+        }
+        let value = &condition.value;
+        let parts = self
+            .received
+            .undecoded_for(value.pointer().unwrap_or_default());
+        if parts.is_empty() {
+            return None;
+        }
+        undecoded::doubt_of(&parts, condition, &self.reading(value, found), holds)
+    }
+
+    /// The part for [`Response::test`]. A text search in a stream needs no value.
+    async fn tested_part(&self, condition: &Condition) -> Result<Part, RequestError> {
+        if self.searched_in_events(condition).is_some() {
+            return Ok(Part {
+                value: Some(Value::Null),
+                ..Part::default()
+            });
+        }
+        self.find(&condition.value).await
+    }
+
+    fn find<'a>(&'a self, value: &'a ValueRef) -> BoxFuture<'a, Result<Part, RequestError>> {
+        Box::pin(async move {
+            let section = Section::of(value).unwrap_or(Section::Body);
             let found = match (section, value.filter()) {
-                (Section::Body, None) => return Ok(self.in_body(value)),
+                (Section::Body, None) => return self.in_body(value),
                 (Section::Body, Some(_)) => return self.filtered(value).await,
                 (Section::Headers, None) => self
                     .whole(section)
@@ -307,47 +434,11 @@ impl Response {
         })
     }
 
-    /// The part that `condition` tests. A header has no type, so `3` is a number if the condition needs one.
-    ///
-    /// # Errors
-    /// A filter that fails.
-    pub async fn part_for(&self, condition: &Condition) -> Result<Part, RequestError> {
-        let mut part = self.part(&condition.value).await?;
-        match Section::of(&condition.value) {
-            Some(Section::Body) => {
-                let meets = || self.meets(condition, part.value.as_ref());
-                if (self.received.is_undecoded || part.is_undecoded)
-                    && meets() == condition.denies()
-                {
-                    part.doubt = part.doubt.or(doubt_of_encoding(&condition.to_string()));
-                }
-                if self.is_list() && meets() {
-                    part.doubt = self.doubt_of_messages(condition).await.or(part.doubt);
-                }
-            }
-            Some(Section::Headers | Section::Cookies) => {
-                if condition.test(part.value.as_ref()).is_err()
-                    && let Some(text) = part.value.as_ref().and_then(Value::as_str)
-                    && let Ok(typed) = json::parse_json(text)
-                {
-                    part.value = Some(typed);
-                }
-            }
-            Some(Section::Status) => {
-                part.doubt = self.doubt_of_status();
-                let name = self.status_name_for(condition);
-                part.value = name.map(Into::into).or(part.value);
-            }
-            None => {}
-        }
-        Ok(part)
-    }
-
     /// The name of its status, if it is that of a gRPC call and `condition` tells such names apart.
     fn status_name_for(&self, condition: &Condition) -> Option<&'static str> {
         let own = self.client.own(&self.request).ok()?;
         let name = STATUSES.get(usize::try_from(self.status()).ok()?)?;
-        (own.protocol == Protocol::Grpc && is_about_names(condition)).then_some(name)
+        (own.is_grpc() && is_about_names(condition)).then_some(name)
     }
 
     fn whole(&self, section: Section) -> Value {
@@ -388,9 +479,33 @@ impl Response {
         Ok(part)
     }
 
-    fn in_body(&self, value: &ValueRef) -> Part {
-        Part {
-            value: value.find(&self.answer.value),
+    /// The value at the pointer of `value`.
+    fn at_pointer(&self, value: &ValueRef) -> Option<Value> {
+        match (&self.received.messages, value.pointer()) {
+            (Some(messages), Some(pointer)) if !self.request.has_filter() => messages.find(pointer),
+            _ => value.find(&self.answer.value),
+        }
+    }
+
+    /// Refuses a pointer with the names of a `.proto` file, if the response has them in its own spelling.
+    fn check_json_names(&self, value: &ValueRef) -> Result<(), RequestError> {
+        let written = value.pointer().unwrap_or_default();
+        let respelt = grpc::json_name(written);
+        if self.at_pointer(&ValueRef::at(&respelt)).is_none() {
+            return Ok(());
+        }
+        Err(RequestError::Schema(format!(
+            "the response has no {written}, because gRPC responses name their fields in lowerCamelCase; write {respelt}"
+        )))
+    }
+
+    fn in_body(&self, value: &ValueRef) -> Result<Part, RequestError> {
+        let found = self.at_pointer(value);
+        if found.is_none() && self.request.is_grpc() {
+            self.check_json_names(value)?;
+        }
+        Ok(Part {
+            value: found,
             doubt: misspelling(
                 &self.client,
                 &self.request,
@@ -398,8 +513,8 @@ impl Response {
             ),
             hides_error: self.request.has_filter() && !self.answer.is_success,
             reads_data: !self.answer.is_success && self.has_data_for(&self.request),
-            is_undecoded: false,
-        }
+            unknown: None,
+        })
     }
 
     /// Reads the body as if the request had had the filter of `value`, so that the same rules apply.
@@ -425,7 +540,7 @@ impl Response {
             doubt: misspelling(client, &request, ""),
             hides_error: !was_success,
             reads_data: !was_success && self.has_data_for(&request),
-            is_undecoded: false,
+            unknown: None,
         })
     }
 
@@ -437,14 +552,6 @@ impl Response {
             .iter()
             .any(|(name, value)| request.reads(name) && is_data(value))
     }
-}
-
-fn doubt_of_encoding(text: &str) -> Option<String> {
-    (!text.is_ascii()).then(|| {
-        format!(
-            "cannot search the answer for {text:?}, because it is not valid UTF-8, and no other encoding applies; search for a part in ASCII"
-        )
-    })
 }
 
 /// The values of the headers whose names tell of a credential.

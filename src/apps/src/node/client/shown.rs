@@ -4,7 +4,7 @@ use std::cell::RefCell;
 
 use reqwest::header::{HeaderMap, LOCATION};
 use trellis_requests::{
-    Escape, Filled, HTTP, Protocol, Request, RequestKind, Variables, conceal_credential,
+    Body, Escape, Filled, HTTP, Request, RequestKind, Variables, conceal_credential,
     credentials_in, data, escape, grpc, is_authorization,
 };
 
@@ -131,44 +131,36 @@ fn shown(
         rendered.flatten().unwrap_or_else(|| text.to_owned())
     };
     let plain = |text: &str| data::fill_text(&render(text, Escape::Nothing));
-    match &own.kind {
-        RequestKind::Driver(_) => (own.text().to_owned(), None),
-        RequestKind::Command(command) => {
-            let line = match result(command, escaping(own, Escape::Argument)) {
-                Some(command) => format!("run {}", escape::joined(&escape::words(&command))),
+    let (method, to) = match &own.kind {
+        RequestKind::Driver(_) => return (own.text().to_owned(), None),
+        RequestKind::Command { line, input } => {
+            let line = match result(line, escaping(own, Escape::Argument)) {
+                Some(line) => format!("run {}", escape::joined(&escape::words(&line))),
                 None => own.text().to_owned(),
             };
-            (line, own.input.as_deref().map(plain))
+            return (line, input.as_deref().map(plain));
         }
-        RequestKind::Http {
-            method,
-            port,
-            path,
-            headers,
-            body,
-        } => {
-            let path = render(path, Escape::Url);
-            let path = Filled::from_template(&path)
-                .path()
-                .unwrap_or_else(|_| data::fill_text(&path));
-            let method = match own.protocol {
-                Protocol::Socket => "ws",
-                _ => method.as_str(),
-            };
-            let line = match port.as_str() {
-                port if own.protocol == Protocol::Grpc => {
-                    format!("grpc {}", grpc::written(port, &path))
-                }
-                HTTP => format!("{method} {path}"),
-                port => format!("{method} {port}:{path}"),
-            };
-            if let Some(payload) = &own.payload {
-                return (line, Some(payload.shown(plain)));
-            }
-            let body = body.as_ref();
-            let body = body.map(|it| render(it, Escape::of_body(it, headers)));
-            let body = body.map(|it| Filled::from_template(&it).body(headers));
-            (line, body)
+        RequestKind::Http { method, to, .. } => (method.as_str(), to),
+        RequestKind::JsonRpc { to, .. } => ("POST", to),
+        RequestKind::WebSocket { to, .. } => ("ws", to),
+        RequestKind::Grpc { to, .. } => ("grpc", to),
+    };
+    let path = render(&to.path, Escape::Url);
+    let path = Filled::from_template(&path)
+        .path()
+        .unwrap_or_else(|_| data::fill_text(&path));
+    let line = match to.port.as_str() {
+        port if own.is_grpc() => format!("{method} {}", grpc::written(port, &path)),
+        HTTP => format!("{method} {path}"),
+        port => format!("{method} {port}:{path}"),
+    };
+    let body = own.kind.body().map(|body| match &*body {
+        Body::Text(template) => {
+            let text = render(template, Escape::of_body(template, &to.headers));
+            Filled::from_template(&text).body(&to.headers)
         }
-    }
+        Body::Binary { template, .. } => plain(template),
+        Body::Payload(payload) => payload.shown(plain),
+    });
+    (line, body)
 }

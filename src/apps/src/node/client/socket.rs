@@ -20,23 +20,26 @@ use tokio_tungstenite::{
     },
 };
 use trellis_clock::timeout;
-use trellis_requests::{DONE_WITHIN, Received, Request, RequestError, streams::MESSAGE_BYTES_MAX};
+use trellis_requests::{
+    DONE_WITHIN, Received, Request, RequestError, messages::decompressed,
+    streams::MESSAGE_BYTES_MAX,
+};
 
-use super::{NodeClient, Resend, Route, exchange::copy, http::failed};
+use super::{
+    NodeClient, Resend, Route,
+    exchange::{KeepOpen, Reply, copy},
+    stream::end::StreamEnd,
+};
 
 /// The library clears this much before each read, and a larger message takes several reads.
 const READ_BYTES: usize = 4 << 10;
 /// The number of characters of a message in an error.
 const SHOWN_CHARS_MAX: usize = 300;
 
-pub(super) type Socket = WebSocketStream<Upgraded>;
+/// How long a node may take for its part of the closing handshake.
+pub(super) const CLOSE_WITHIN: Duration = Duration::from_secs(1);
 
-/// How a socket has ended.
-pub(super) struct End {
-    /// The close code of the node.
-    pub(super) code: Option<u16>,
-    pub(super) text: String,
-}
+pub(super) type Socket = WebSocketStream<Upgraded>;
 
 impl NodeClient {
     /// Opens the WebSocket of `http`. The inner error is the response of a node that refuses it.
@@ -53,19 +56,24 @@ impl NodeClient {
         headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
         headers.insert(SEC_WEBSOCKET_VERSION, 13.into());
         headers.insert(SEC_WEBSOCKET_KEY, key.parse().expect("it is Base64"));
-        let response = match self.begin_response(own, http).await? {
-            Ok(response) => response,
-            Err(refusal) => return Ok(Err(refusal)),
+        // Only the client can take over a connection for another protocol.
+        let route = Route {
+            connections: None,
+            resend: Resend::Never,
         };
-        let headers = response.headers().clone();
+        let no_socket = |status: StatusCode| RequestError::Unreadable {
+            status: status.as_u16().into(),
+            problem: "the node serves no WebSocket at this path".to_owned(),
+        };
+        let (headers, upgraded) = match self.exchange(own, &http, route, KeepOpen::Upgrade).await? {
+            Reply::Upgraded(upgraded) => *upgraded,
+            Reply::Open(page) => return Err(no_socket(page.status)),
+            Reply::Whole(refusal) => return Ok(Err(*refusal)),
+        };
         let proof = headers.get(SEC_WEBSOCKET_ACCEPT);
         if proof.is_none_or(|it| *it != derive_accept_key(key.as_bytes())) {
-            return Err(RequestError::Unreadable {
-                status: response.status().as_u16().into(),
-                problem: "the node serves no WebSocket at this path".to_owned(),
-            });
+            return Err(no_socket(StatusCode::SWITCHING_PROTOCOLS));
         }
-        let upgraded = response.upgrade().await.map_err(failed)?;
         let config = WebSocketConfig::default()
             .read_buffer_size(READ_BYTES)
             .max_message_size(Some(MESSAGE_BYTES_MAX))
@@ -127,16 +135,22 @@ impl NodeClient {
             if is_new && !own.has_filter() {
                 refuse_greeting(&mut socket).await?;
             }
-            let text = String::from_utf8_lossy(message).into_owned();
-            send(&mut socket, Message::text(text)).await?;
+            send(
+                &mut socket,
+                frame(message.to_vec(), own.kind.has_binary_message()),
+            )
+            .await?;
         } else if !own.has_filter() && (own.is_bare_probe || matches!(route.resend, Resend::AsLoad))
         {
             drop(Socket::close(&mut socket, None).await);
             return Ok(answer_of(b""));
         }
         let reply = loop {
-            let message = next_message(&mut socket).await;
-            let received = answer_of(&message.map_err(|end| RequestError::Disconnected(end.text))?);
+            let message = match next_message(&mut socket).await {
+                Ok(message) => message,
+                Err(end) => return Err(disconnected(&mut socket, &end).await),
+            };
+            let received = answer_of(&message);
             if !own.has_filter() {
                 break received;
             }
@@ -153,10 +167,30 @@ impl NodeClient {
     }
 }
 
+/// The frame that carries `content`.
+pub(super) fn frame(content: Vec<u8>, is_binary: bool) -> Message {
+    if is_binary {
+        return Message::binary(content);
+    }
+    Message::text(String::from_utf8_lossy_owned(content))
+}
+
+/// Sends the reply to the node's close frame, which the library has only queued.
+///
+/// Without that reply, the node would see an abnormal close.
+pub(super) async fn finish_close(socket: &mut Socket) {
+    drop(timeout(CLOSE_WITHIN, socket.flush()).await);
+}
+
+async fn disconnected(socket: &mut Socket, end: &StreamEnd) -> RequestError {
+    finish_close(socket).await;
+    RequestError::Disconnected(end.to_string())
+}
+
 /// The content of the next message.
 pub(super) async fn next_message(
     socket: &mut (impl Stream<Item = tungstenite::Result<Message>> + Unpin),
-) -> Result<Bytes, End> {
+) -> Result<Bytes, StreamEnd> {
     loop {
         if let Some(content) = next_frame(socket).await? {
             return Ok(content);
@@ -167,28 +201,26 @@ pub(super) async fn next_message(
 /// The same, but `None` for a pong.
 async fn next_frame(
     socket: &mut (impl Stream<Item = tungstenite::Result<Message>> + Unpin),
-) -> Result<Option<Bytes>, End> {
-    let (code, text) = loop {
-        match socket.next().await {
+) -> Result<Option<Bytes>, StreamEnd> {
+    loop {
+        return match socket.next().await {
             Some(Ok(message @ (Message::Text(_) | Message::Binary(_)))) => {
-                return Ok(Some(message.into_data()));
+                Ok(Some(message.into_data()))
             }
-            Some(Ok(Message::Pong(_))) => return Ok(None),
-            Some(Ok(Message::Ping(_) | Message::Frame(_))) => {}
-            Some(Ok(Message::Close(Some(frame)))) => {
-                let text = format!(
-                    "the node has closed it with {} {}",
-                    frame.code, frame.reason
-                );
-                break (Some(frame.code.into()), text.trim_end().to_owned());
-            }
-            Some(Ok(Message::Close(None))) | None => {
-                break (None, "the node has closed it".to_owned());
-            }
-            Some(Err(error)) => break (None, in_one_line(&error)),
-        }
-    };
-    Err(End { code, text })
+            Some(Ok(Message::Pong(_))) => Ok(None),
+            Some(Ok(Message::Ping(_) | Message::Frame(_))) => continue,
+            Some(Ok(Message::Close(Some(frame)))) => Err(StreamEnd::Closed {
+                code: Some(frame.code.into()),
+                reason: frame.reason.to_string(),
+            }),
+            Some(Ok(Message::Close(None))) | None => Err(StreamEnd::Closed {
+                code: None,
+                reason: String::new(),
+            }),
+            Some(Err(tungstenite::Error::Capacity(_))) => Err(StreamEnd::MessageTooLarge),
+            Some(Err(error)) => Err(StreamEnd::Broken(in_one_line(&error))),
+        };
+    }
 }
 
 async fn send(socket: &mut Socket, message: Message) -> Result<(), RequestError> {
@@ -202,7 +234,7 @@ async fn refuse_greeting(socket: &mut Socket) -> Result<(), RequestError> {
     match next_frame(socket).await {
         Ok(None) => Ok(()),
         Ok(Some(_)) => Err(RequestError::Unasked),
-        Err(end) => Err(RequestError::Disconnected(end.text)),
+        Err(end) => Err(disconnected(socket, &end).await),
     }
 }
 
@@ -219,7 +251,9 @@ fn is_still_open(socket: &mut Socket, own: &Request) -> Result<bool, RequestErro
 }
 
 fn answer_of(message: &[u8]) -> Received {
-    Received::of_response(StatusCode::OK, HeaderMap::new(), message)
+    // Damaged gzip data is no text, and is marked as undecoded like any other binary body.
+    let plain = decompressed(message).unwrap_or(message.into());
+    Received::of_response(StatusCode::OK, HeaderMap::new(), &plain)
 }
 
 /// Sockets with the same key belong to the same user.

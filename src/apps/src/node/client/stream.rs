@@ -1,250 +1,253 @@
-//! One use of a stream by a step. The first one opens it, and a task then collects its messages.
+//! A stream: a request that stays open from step to step, while a task collects its messages.
+//!
+//! Every stream takes the same path. [`connection::open`] sends the request like any other, and
+//! returns a connection if the response stays open. [`Stream::start`] gives that connection to a
+//! task, which adds what arrives to a log. Each step then reads a snapshot of the log, and later
+//! steps find the stream in the [`registry`] of their scenario.
 
-mod connection;
+pub(super) mod connection;
+pub(super) mod end;
+mod log;
 mod method;
-pub(crate) mod undeclared;
+pub(crate) mod registry;
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
-use node_http::EventStream;
-use reqwest::header::{AUTHORIZATION, COOKIE};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
-use trellis_clock::timeout;
+use trellis_clock::Instant;
 use trellis_domain::NodeState;
 use trellis_requests::{
-    Extent, Protocol, Received, Request, RequestError, Variables,
-    streams::{Input, Key, OpenStreams, Stream},
+    Extent, Received, Request, RequestError,
+    messages::{Message, Messages},
 };
 
-use self::connection::Opening;
-use super::{NodeClient, Rendered, shown::Sent};
+use self::{
+    connection::Opened,
+    end::StreamEnd,
+    log::{Carrier, Log},
+    registry::Identity,
+};
+use super::{NodeClient, Rendered};
 
-pub(super) struct StreamUse {
-    pub(super) stream: Stream,
-    open: Arc<OpenStreams>,
-    /// Set unless an earlier use has opened it.
-    first: Option<Box<FirstUse>>,
-    has_other_user: bool,
-    message: Option<String>,
+/// Closes its stream when it is dropped.
+pub(super) type CloseGuard = oneshot::Sender<()>;
+
+/// A stream whose head has arrived.
+pub struct Stream {
+    /// Such as `ws /feed to NODE_1`.
+    pub name: String,
+    identity: Identity,
+    /// The number of starts of its node when it was opened.
+    incarnation: u32,
+    /// When an assertion has opened it. `None` if a step has done so on purpose, such as `I send`.
+    opened_by_assertion: Option<Instant>,
+    log: Mutex<Log>,
+    end: watch::Sender<Option<StreamEnd>>,
+    input: mpsc::UnboundedSender<Write>,
+    progress: Mutex<Progress>,
 }
 
-struct FirstUse {
-    rendered: Rendered,
-    messages: watch::Sender<Option<EventStream>>,
-    end: watch::Sender<Option<String>>,
-    input: Input,
+/// What a step writes to a stream.
+pub(super) enum Outgoing {
+    Message {
+        content: Vec<u8>,
+        is_binary: bool,
+    },
+    /// The end of the messages of a gRPC call.
+    End,
 }
 
-impl StreamUse {
-    /// That of `own`, which is a stream.
-    pub(super) fn new(
+/// Something to write, and where to confirm that.
+type Write = (Outgoing, oneshot::Sender<Result<(), RequestError>>);
+
+/// What the steps have read of a stream.
+#[derive(Default)]
+struct Progress {
+    /// The number of messages that they had read before the node started again.
+    read: usize,
+    has_seen_end: bool,
+}
+
+impl Stream {
+    /// Begins to collect the messages of a connection, until the guard is dropped.
+    pub(super) fn start(
         client: &NodeClient,
-        own: &Request,
-        variables: &Variables,
-    ) -> Result<(Self, Sent), RequestError> {
-        let streaming = own.stream.as_ref().expect("it is a stream");
-        let open = own.open.upgrade().ok_or(RequestError::NoStep)?;
-        let (rendered, mut sent) = client.render_and_show(own, variables)?;
-        let name = format!("{} to {}", sent.label, client.node.name());
-        let mut message = None;
-        if let Some(text) = &streaming.message {
-            let (rendered, shown) =
-                client.render_and_show(&own.clone().with_body(text), variables)?;
-            (message, sent.body) = (rendered.body(), shown.body);
+        label: &str,
+        identity: Identity,
+        opened: Opened,
+        is_for_assertion: bool,
+    ) -> (Arc<Self>, CloseGuard) {
+        let (input, writes) = mpsc::unbounded_channel();
+        if let Some(greeting) = opened.greeting {
+            drop(input.send((greeting, oneshot::channel().0)));
         }
-        let user = match &rendered {
-            Rendered::Http(http) => [AUTHORIZATION, COOKIE]
-                .map(|it| header_of(http, it.as_str()).unwrap_or_default())
-                .to_vec(),
-            Rendered::Command(..) | Rendered::Driver(_) => Vec::new(),
-        };
-        let key = key_of(client, own, &rendered);
-        let known = find(&open, own, &key);
-        let has_other_user = known.as_ref().is_some_and(|it| it.user != user);
-        let mut first = None;
-        let stream = known.unwrap_or_else(|| {
-            let (sender, input) = mpsc::unbounded_channel();
-            let first = first.insert(Box::new(FirstUse {
-                rendered,
-                messages: watch::Sender::default(),
-                end: watch::Sender::default(),
-                input,
-            }));
-            Stream {
-                name,
-                key,
-                is_command: own.port().is_none(),
-                user,
-                incarnation: client.node.incarnation,
-                messages: first.messages.subscribe(),
-                end: first.end.subscribe(),
-                input: sender,
-                progress: Arc::default(),
-            }
+        let stream = Arc::new(Self {
+            name: format!("{label} to {}", client.node.name()),
+            identity,
+            incarnation: client.node.incarnation,
+            opened_by_assertion: is_for_assertion.then(Instant::now),
+            log: Mutex::new(opened.log),
+            end: watch::Sender::default(),
+            input,
+            progress: Mutex::default(),
         });
-        let this = Self {
-            stream,
-            open,
-            first,
-            has_other_user,
-            message,
-        };
-        Ok((this, sent))
+        let (guard, closed) = oneshot::channel();
+        let followed = Arc::clone(&stream);
+        tokio::spawn(async move {
+            let end = opened
+                .connection
+                .follow(&followed.log, writes, closed)
+                .await;
+            followed.end.send_replace(Some(end));
+        });
+        (stream, guard)
     }
 
-    /// Refuses a step that only opens a stream, if that is already open for another user.
-    pub(super) fn require_own_user(&self) -> Result<(), RequestError> {
-        if self.has_other_user && self.message.is_none() {
-            Err(RequestError::OtherUser)
-        } else {
-            Ok(())
+    /// The messages so far, with the comments of server-sent events.
+    pub fn messages(&self) -> Vec<Arc<Message>> {
+        self.log.lock().messages.clone()
+    }
+
+    /// How its client has ended, if that is a command which no step has closed.
+    pub fn end_of_command(&self) -> Option<String> {
+        let is_command = self.log.lock().carrier == Carrier::Command;
+        let end = self.end()?;
+        (is_command && end != StreamEnd::ClosedByStep).then(|| end.to_string())
+    }
+
+    /// Whether an assertion has opened it after `time`, so that it may lack earlier messages.
+    pub(super) fn is_later_than(&self, time: Instant) -> bool {
+        self.opened_by_assertion
+            .is_some_and(|opened| opened >= time)
+    }
+
+    /// The status of its head. Only HTTP can begin with another status than a success.
+    pub(super) fn status(&self) -> u16 {
+        match self.log.lock().carrier {
+            Carrier::Http(status) => status.as_u16(),
+            Carrier::Grpc | Carrier::Command => 200,
         }
     }
 
-    /// Opens the stream if need be, and writes the message. Returns the response of a node that refuses it.
-    pub(super) async fn run(
-        mut self,
-        client: &NodeClient,
-        own: &Request,
-        within: Duration,
-    ) -> Result<Option<Received>, RequestError> {
-        let late = |_| RequestError::TimedOut(within);
-        if let Some(first) = self.first.map(|it| *it) {
-            let mut greeting = first.rendered.body().filter(|_| own.takes_messages());
-            let opening = async {
-                match first.rendered {
-                    // A server may send no head before it has these.
-                    Rendered::Http(http) if own.protocol == Protocol::Grpc => {
-                        let first = greeting.take().into_iter().chain(self.message.take());
-                        method::open(client, &http, first.collect()).await
-                    }
-                    rendered => connection::open(client, own, rendered).await,
-                }
-            };
-            let opening = timeout(within, opening);
-            let (connection, head) = match opening.await.map_err(late)?? {
-                Opening::Refused(received) => return Ok(Some(*received)),
-                Opening::Open(connection, head) => (connection, head),
-            };
-            first.messages.send_replace(Some(*head));
-            if let Some(greeting) = greeting {
-                drop(self.stream.input.send((greeting, oneshot::channel().0)));
-            }
-            let (guard, closed) = oneshot::channel();
-            let open = (self.stream.clone(), guard);
-            self.open.open.lock().insert(self.stream.key.clone(), open);
-            self.open.all.lock().push(self.stream.clone());
-            tokio::spawn(async move {
-                let end = connection
-                    .follow(&first.messages, first.input, closed)
-                    .await;
-                first.end.send_replace(end);
-            });
-        }
-        let Some(message) = self.message else {
-            return Ok(None);
-        };
+    /// The number of messages so far, and a number that grows with every change.
+    pub(super) fn size(&self) -> (usize, usize) {
+        let log = self.log.lock();
+        (log.messages.len(), log.revision)
+    }
+
+    pub(super) fn end(&self) -> Option<StreamEnd> {
+        self.end.borrow().clone()
+    }
+
+    pub(super) async fn wait_for_end(&self) -> StreamEnd {
+        let mut end = self.end.subscribe();
+        drop(end.wait_for(Option::is_some).await);
+        self.end().expect("self owns the sender")
+    }
+
+    pub(super) fn has_seen_end(&self) -> bool {
+        self.progress.lock().has_seen_end
+    }
+
+    /// Whether the node has started again since the stream was opened.
+    pub(super) fn has_restarted(&self, client: &NodeClient) -> bool {
+        client.node.incarnation != self.incarnation
+    }
+
+    /// Returns when the connection has taken `outgoing`.
+    pub(super) async fn write(&self, outgoing: Outgoing) -> Result<(), RequestError> {
         let (confirm, written) = oneshot::channel();
-        drop(self.stream.input.send((message, confirm)));
-        let outcome = async {
-            match written.await {
-                Ok(written) => written.map(|()| None),
-                Err(_) => Err(end_of(&self.stream).await),
-            }
-        };
-        timeout(within, outcome).await.map_err(late)?
-    }
-
-    /// Whether an earlier use has opened the stream.
-    pub(super) fn is_known(&self) -> bool {
-        self.first.is_none()
-    }
-}
-
-/// Closes the stream of `own`. `None` if no step has opened it.
-pub(super) async fn close(
-    client: &NodeClient,
-    own: &Request,
-) -> Result<Option<(Stream, Sent)>, RequestError> {
-    let (rendered, sent) = client.render_and_show(own, &Variables::new())?;
-    let open = own.open.upgrade().ok_or(RequestError::NoStep)?;
-    let known = find(&open, own, &key_of(client, own, &rendered));
-    let Some((stream, guard)) = known.and_then(|it| open.open.lock().remove(&it.key)) else {
-        return Ok(None);
-    };
-    drop(guard);
-    // Its task has the sender, and may still get the result of a gRPC call.
-    let mut end = stream.end.clone();
-    while end.changed().await.is_ok() {}
-    Ok(Some((stream, sent)))
-}
-
-fn key_of(client: &NodeClient, own: &Request, rendered: &Rendered) -> Key {
-    let target = match rendered {
-        Rendered::Http(http) => {
-            let names = own.stream.iter().flat_map(|it| &it.own_headers);
-            let headers: Vec<_> = names.map(|it| header_of(http, it)).collect();
-            format!("{} {} {headers:?}", http.method(), http.url())
+        drop(self.input.send((outgoing, confirm)));
+        match written.await {
+            Ok(result) => result,
+            Err(_) => Err(self.wait_for_end().await.into()),
         }
-        Rendered::Command(line, _) | Rendered::Driver(line) => line.clone(),
-    };
-    Key {
-        target: format!("{} {target}", client.node.name()),
-        body: rendered.body(),
+    }
+
+    /// Why the stream may lack messages that its node would have sent.
+    ///
+    /// The state of the node matters too, because a client may outlive its connection.
+    pub(super) fn gap(&self, client: &NodeClient) -> Option<Extent> {
+        if let Some(end) = self.end()
+            && end != StreamEnd::ClosedByStep
+        {
+            return Some(Extent::Ended(end.to_string()));
+        }
+        let inventory = client.cluster.inventory()?;
+        let node = inventory
+            .nodes()
+            .find(|it| it.name() == client.node.name())?;
+        let is_steady = node.incarnation == self.incarnation
+            && !node.state.is_down()
+            && node.state != NodeState::Paused;
+        (!is_steady).then_some(Extent::Interrupted)
+    }
+
+    /// The response with the `select`ed messages so far. It has this `extent`, unless it has a gap.
+    pub(super) fn read(
+        &self,
+        client: &NodeClient,
+        extent: Extent,
+        select: impl FnOnce(Messages) -> Messages,
+    ) -> Received {
+        // Before the messages, so that none is missing from a stream that has ended.
+        let gap = self.gap(client);
+        let log = self.log.lock();
+        let mut received = log.received(select(log.snapshot()));
+        let mut progress = self.progress.lock();
+        if self.has_restarted(client) {
+            received.outdated = Some(progress.read);
+        } else {
+            progress.read = log.messages.len();
+            progress.has_seen_end = matches!(gap, Some(Extent::Ended(_)));
+        }
+        let is_silent_command = log.carrier == Carrier::Command && log.messages.is_empty();
+        match gap {
+            // The result of a gRPC call is complete.
+            _ if received.messages.is_none() => {}
+            Some(gap) => received.extent = gap,
+            None if is_silent_command => received.extent = Extent::Unconnected,
+            None => received.extent = extent,
+        }
+        received
+    }
+
+    /// The whole response of a request that is not declared as a stream, once that has ended.
+    pub(super) async fn whole_response(&self) -> Result<Received, RequestError> {
+        let end = self.wait_for_end().await;
+        self.progress.lock().has_seen_end = true;
+        match end {
+            StreamEnd::Completed => Ok(self.log.lock().whole_response()),
+            StreamEnd::Broken(cause) => Err(RequestError::Disconnected(cause)),
+            end => Err(end.into()),
+        }
     }
 }
 
-/// The open stream with this `key`. A step without a body means the last one to which a doc string has given one.
-fn find(streams: &OpenStreams, own: &Request, key: &Key) -> Option<Stream> {
-    let takes_any_body = own.stream.is_some() && !own.takes_messages() && key.body.is_none();
-    let open = streams.open.lock();
-    let all = streams.all.lock();
-    let keys = all.iter().rev().map(|it| &it.key);
-    let mut meant = keys.filter(|it| *it == key || takes_any_body && it.target == key.target);
-    meant.find_map(|it| Some(open.get(it)?.0.clone()))
+impl Outgoing {
+    /// The body of `rendered`, which is the rendered form of `own`.
+    pub(super) fn from_body(own: &Request, rendered: &Rendered) -> Option<Self> {
+        Some(Self::Message {
+            content: rendered.body()?,
+            is_binary: own.kind.has_binary_message(),
+        })
+    }
 }
 
-fn header_of(http: &reqwest::Request, name: &str) -> Option<Vec<u8>> {
-    Some(http.headers().get(name)?.as_bytes().to_vec())
-}
-
-/// Whether the node of `stream` has started again since that was opened.
-pub(super) fn has_restarted(client: &NodeClient, stream: &Stream) -> bool {
-    client.node.incarnation != stream.incarnation
+impl From<StreamEnd> for RequestError {
+    fn from(end: StreamEnd) -> Self {
+        Self::StreamEnded(end.to_string())
+    }
 }
 
 impl Rendered {
     /// The body, or the input of a command.
-    pub(super) fn body(&self) -> Option<String> {
+    pub(super) fn body(&self) -> Option<Vec<u8>> {
         match self {
-            Self::Http(http) => {
-                Some(String::from_utf8_lossy(http.body()?.as_bytes()?).into_owned())
-            }
-            Self::Command(_, input) => input.clone(),
+            Self::Http(http) => Some(http.body()?.as_bytes()?.to_vec()),
+            Self::Command(_, input) => input.clone().map(String::into_bytes),
             Self::Driver(_) => None,
         }
     }
-}
-
-/// Why `stream` may lack messages that its node would have sent. A client may outlive its connection, and make a new one.
-pub(super) fn gap_of(client: &NodeClient, stream: &Stream) -> Option<Extent> {
-    if let Some(end) = stream.end.borrow().clone() {
-        return Some(Extent::Ended(end));
-    }
-    let inventory = client.cluster.inventory()?;
-    let node = inventory
-        .nodes()
-        .find(|it| it.name() == client.node.name())?;
-    let is_steady = node.incarnation == stream.incarnation
-        && !node.state.is_down()
-        && node.state != NodeState::Paused;
-    (!is_steady).then_some(Extent::Interrupted)
-}
-
-/// Waits for the end of `stream`.
-pub(super) async fn end_of(stream: &Stream) -> RequestError {
-    let mut end = stream.end.clone();
-    let end = end.wait_for(Option::is_some).await.ok();
-    let end = end.and_then(|it| it.clone());
-    RequestError::StreamEnded(end.unwrap_or_else(|| "a step has closed it".to_owned()))
 }

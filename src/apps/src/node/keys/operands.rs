@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 use trellis_consistency::Action;
-use trellis_requests::{Escape, Filled, Request, RequestKind, Variables, data, template};
+use trellis_requests::{Body, Escape, Filled, Request, RequestKind, Variables, data, template};
 
 use super::{Call, KeyClient, KeyConnection, PROBE_KEY, call::READ};
 use crate::{ShellCommand, file::keys::KeyAccess, node::client::NodeClient};
@@ -97,7 +97,7 @@ impl KeyClient {
         if matches!(call.action, Action::Poll { .. }) {
             operands = self.typed(operands, &request.templates());
         }
-        if let Some(input) = request.input.as_ref().filter(|_| call.key != PROBE_KEY) {
+        if let Some(input) = request.input().filter(|_| call.key != PROBE_KEY) {
             self.note_statement(|| {
                 data::fill_text(
                     &template::render(input, &self.client.variables(&operands)).unwrap_or_default(),
@@ -122,9 +122,14 @@ impl KeyClient {
 
 fn unescaped_body(request: &Request) -> Option<&String> {
     match &request.kind {
-        RequestKind::Http { body, headers, .. } => body
-            .as_ref()
-            .filter(|it| Escape::of_body(it, headers) == Escape::Nothing),
-        _ => request.input.as_ref(),
+        RequestKind::Http { to, body, .. }
+        | RequestKind::WebSocket { to, body }
+        | RequestKind::Grpc { to, body } => match body {
+            Some(Body::Text(text)) if Escape::of_body(text, &to.headers) == Escape::Nothing => {
+                Some(text)
+            }
+            _ => None,
+        },
+        _ => request.input(),
     }
 }

@@ -4,8 +4,8 @@ use futures::future::BoxFuture;
 use trellis_clock::Instant;
 use trellis_consistency::Action;
 use trellis_requests::{
-    Answer, Fields, Protocol, Received, Request, RequestError, Sign, Variables, grpc,
-    is_error_line, json::Value, keys_in, wording,
+    Answer, Fields, Received, Request, RequestError, Sign, Variables, grpc, is_error_line,
+    json::Value, keys_in, wording,
 };
 
 use super::{
@@ -92,7 +92,7 @@ impl KeyClient {
             .await
             .map_err(|error| KeyError::NoAnswer(readable::in_one_line(&error)))?;
         let received = &exchange.received;
-        let is_grpc = request.protocol == Protocol::Grpc;
+        let is_grpc = request.is_grpc();
         let status = received.answer.status;
         let busy = if is_grpc { grpc::BUSY } else { BUSY };
         if busy.contains(&status) {

@@ -30,21 +30,29 @@ impl Answers {
     pub(super) fn skip(&mut self, wait: &Step) {
         self.skipped_in = Some(wait.position.line);
     }
-
-    /// A step of the user may have sent a request.
-    pub(super) fn forget_wait(&mut self) {
-        self.skipped_in = None;
-    }
 }
 
 impl Planner<'_> {
     /// Refuses a step that could be about the response of a wait, or about an older one.
     pub(super) fn read_answer(&mut self, step: &Step) {
+        self.plan.read_answers.insert(self.answers.step);
         if let Some(line) = self.answers.skipped_in.take() {
             let message = format!("`the answer` is not the response of the wait in line {line}");
             let help = "to judge that response, give the wait a condition, such as `with status = 200` for a request or `with /` for a command; to judge an earlier response, move this step above the wait";
             self.advise(step, message, help);
         }
+    }
+
+    pub(super) fn assert_status(&mut self) {
+        self.plan.asserted_statuses.insert(self.answers.step);
+    }
+
+    /// A step in Rust can run other steps, so it may read the last answer, or get one and read that.
+    pub(super) fn follow_custom_step(&mut self) {
+        let steps = [self.answers.step, self.step_number];
+        self.plan.read_answers.extend(steps);
+        self.plan.asserted_statuses.extend(steps);
+        self.answers.skipped_in = None;
     }
 
     pub(super) fn record_part(&mut self, name: String, value: ValueText) {

@@ -74,6 +74,7 @@ impl Planner<'_> {
                 *rising.entry(rise.clone()).or_default() |= position == 0;
             }
         }
+        self.follow_streams(meaning, step.step);
         self.windows.end(index);
     }
 

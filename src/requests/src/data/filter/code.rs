@@ -65,7 +65,8 @@ impl Code {
     }
 
     /// The program that passes the result of this one to `next`.
-    pub(crate) fn followed_by(&self, next: &Self) -> Self {
+    #[must_use]
+    pub fn followed_by(&self, next: &Self) -> Self {
         let mut bindings = Bindings::clone(&self.bindings);
         bindings.extend(Bindings::clone(&next.bindings));
         Self {

@@ -17,6 +17,7 @@ use regex::Regex;
 use super::{
     Bindings, REMEMBERED_MAX,
     library::{self, Library},
+    lists::Lists,
 };
 use crate::data::{
     json::{self, Value},
@@ -69,9 +70,13 @@ struct Program<'a> {
     values: Vec<Val>,
 }
 
-/// The filters that a worker has compiled, by their code and whether `length` is strict.
+/// The state of a worker.
 #[derive(Default)]
-pub(crate) struct Interpreter(HashMap<(String, bool), Compiled>);
+pub(crate) struct Interpreter {
+    /// The compiled filters, by their code and whether `length` is strict.
+    filters: HashMap<(String, bool), Compiled>,
+    lists: Lists,
+}
 
 impl Interpreter {
     /// The result of the filter `code` for the answer `text`, as [`json::sent`] writes it.
@@ -83,7 +88,10 @@ impl Interpreter {
         form: TextForm,
         is_plain_jq: bool,
     ) -> Result<String, String> {
-        let (input, other) = inputs(code, text, form)?;
+        let (input, other) = match form {
+            TextForm::Messages => (self.lists.parse(text)?, None),
+            TextForm::String | TextForm::Table => inputs(code, text, form)?,
+        };
         let values = bindings.values().map(|json| parse(json));
         let program = Program {
             code,
@@ -138,15 +146,17 @@ impl Interpreter {
 
     fn compiled(&mut self, program: &Program, is_strict: bool) -> Result<&Compiled, String> {
         // Otherwise earlier filters would use up the memory of this one.
-        if self.0.len() >= REMEMBERED_MAX {
-            self.0.clear();
+        if self.filters.len() >= REMEMBERED_MAX {
+            self.filters.clear();
         }
-        Ok(match self.0.entry((program.code.to_owned(), is_strict)) {
-            Entry::Occupied(entry) => entry.into_mut(),
-            Entry::Vacant(entry) => {
-                entry.insert(compile(program.code, program.bindings, is_strict)?)
-            }
-        })
+        Ok(
+            match self.filters.entry((program.code.to_owned(), is_strict)) {
+                Entry::Occupied(entry) => entry.into_mut(),
+                Entry::Vacant(entry) => {
+                    entry.insert(compile(program.code, program.bindings, is_strict)?)
+                }
+            },
+        )
     }
 }
 
@@ -219,7 +229,7 @@ fn inputs(code: &str, text: &str, form: TextForm) -> Result<(Val, Option<Val>), 
     })
 }
 
-fn parse(json: &str) -> Result<Val, String> {
+pub(super) fn parse(json: &str) -> Result<Val, String> {
     read::parse_single(json.as_bytes()).map_err(|error| error.to_string())
 }
 

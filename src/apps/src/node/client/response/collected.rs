@@ -9,11 +9,11 @@ use futures::{
     future::{BoxFuture, Shared},
 };
 use trellis_requests::{
-    BYTES_MAX, Received, Request, RequestError, ValueRef,
+    BYTES_MAX, Received, Request, RequestError, Undecoded, ValueRef,
     json::{self, Map, Value},
 };
 
-use super::{Part, Response, header_case::HeaderCase};
+use super::{Response, Section, header_case::HeaderCase};
 use crate::node::client::NodeClient;
 
 /// A list beside the fields of an answer.
@@ -35,9 +35,7 @@ pub struct Items {
 /// What an answer lacks, with the message for a step that needs it.
 #[derive(Clone)]
 pub(crate) enum Gap {
-    /// The field `body`, also in the text.
-    Unread(String),
-    /// The value of that field. The text has it, so a search or a filter can read it.
+    /// The value of the field `body`. The text has it, so a search or a filter can read it.
     Unparsed(String),
     /// Any text beside its counts.
     Counts(String),
@@ -140,16 +138,22 @@ impl Response {
     /// Why its text is incomplete.
     pub(super) fn unread(&self) -> Option<String> {
         match &self.gap {
-            Some(Gap::Unread(why) | Gap::Counts(why)) => Some(why.clone()),
+            Some(Gap::Counts(why)) => Some(why.clone()),
             _ => None,
         }
     }
 
-    /// The part of the body at `value`, if that reads the list.
+    /// The same response with its list, if `value` reads that.
     ///
     /// # Errors
     /// A list or a field that is unknown.
-    pub(super) async fn in_list(&self, value: &ValueRef) -> Result<Option<Part>, RequestError> {
+    pub(super) async fn with_list_for(
+        &self,
+        value: &ValueRef,
+    ) -> Result<Option<Self>, RequestError> {
+        if Section::of(value).is_some_and(|section| section != Section::Body) {
+            return Ok(None);
+        }
         let collected = self.collected.as_ref();
         let Some(collected) = collected.filter(|it| value.reads(it.name)) else {
             return self.check_gap(value).map(|()| None);
@@ -165,21 +169,23 @@ impl Response {
             Some(_) => Value::Null,
             None => json::parse_json(&text).map_err(unknown)?,
         };
-        let received = Received::of_driver(true, text);
-        let whole = Self {
+        let mut received = Received::of_driver(true, text);
+        if items.is_undecoded {
+            let reason = "an item has bytes that are invalid in their encoding";
+            received
+                .undecoded
+                .push(Undecoded::bytes(format!("/{name}"), reason));
+        }
+        Ok(Some(Self {
             request: self.request.clone(),
             ..Self::composed(self.client.clone(), "", received, parsed)
-        };
-        let mut part = whole.part(value).await?;
-        part.is_undecoded = items.is_undecoded;
-        Ok(Some(part))
+        }))
     }
 
     fn check_gap(&self, value: &ValueRef) -> Result<(), RequestError> {
         let pointer = value.pointer().filter(|_| value.filter().is_none());
         let is_elsewhere = pointer.is_some_and(|it| it.len() > 1) && !value.reads("body");
         match &self.gap {
-            Some(Gap::Unread(why)) if !is_elsewhere => Err(RequestError::Unknown(why.clone())),
             Some(Gap::Unparsed(why)) if !is_elsewhere && pointer.is_some() => {
                 Err(RequestError::Unknown(why.clone()))
             }

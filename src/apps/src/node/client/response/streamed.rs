@@ -1,10 +1,12 @@
 //! A response that is a stream: its last messages, and what its messages so far can prove.
 
-use std::sync::Arc;
+use std::ops::Range;
 
-use node_http::{Event, EventStream};
 use reqwest::StatusCode;
-use trellis_requests::{Condition, DONE_WITHIN, Extent, Protocol, Received, RequestError, streams};
+use trellis_clock::Instant;
+use trellis_requests::{
+    Condition, DONE_WITHIN, Extent, Received, RequestError, messages::Messages,
+};
 
 use super::{Response, searched_in_body};
 
@@ -13,7 +15,15 @@ const UNCONNECTED: &str = "the command has printed no message, so it may not be 
 const INTERRUPTED: &str = "its node is paused, or has been down since the stream was opened, so messages may be missing; close the stream, and open a new one";
 const SECOND: &str = "this is a new connection, since an earlier step has opened the stream with other headers or by its name; to keep one stream, or one for each user, name each request in the application file, with `stream = true`";
 const OUTDATED: &str = "that already held for the messages which an earlier step has read, before the end of the call or a restart of its node; to ask the node again, write `I close` first";
-const CUT_STREAM: &str = "the stream of events was cut off, so later events may be missing";
+
+/// The steps whose effects an assertion is about.
+#[derive(Debug, Clone)]
+pub struct Window {
+    /// The moment before the first of those steps.
+    pub start: Instant,
+    /// The text of that step.
+    pub step: String,
+}
 
 impl Response {
     /// Its status, or that with which the node has ended its stream.
@@ -28,25 +38,18 @@ impl Response {
 
     /// Why its status is unknown, if it is that of a gRPC call that the node has not ended.
     pub fn doubt_of_status(&self) -> Option<String> {
-        let is_pending =
-            self.is_list() && !self.has_last_status() && self.request.speaks(Protocol::Grpc);
+        let is_pending = self.is_list() && !self.has_last_status() && self.request.is_grpc();
         is_pending.then(|| "a gRPC call has no status until its node ends it".to_owned())
     }
 
     /// Whether it is the list of the messages of a stream.
     pub fn is_list(&self) -> bool {
-        self.received.events.is_some()
-    }
-
-    /// Whether its messages are server-sent events.
-    pub(super) fn has_events(&self) -> bool {
-        EventStream::are_events(&self.received.headers)
+        self.received.messages.is_some()
     }
 
     /// If it is a stream, its last events in about `chars_max` characters, masked.
     pub fn last_events(&self, chars_max: usize) -> Option<String> {
-        let events = self.received.events.as_ref()?;
-        Some(self.masked(&streams::shown(events, chars_max)))
+        Some(self.masked(&self.received.messages.as_ref()?.shown(chars_max)))
     }
 
     /// The text that `condition` looks for in its events, if it is a stream and `condition` is such a search.
@@ -68,26 +71,65 @@ impl Response {
         doubt_of(&self.received.extent)
     }
 
+    /// Why a header that it lacks may still arrive, if it is a gRPC call without its trailers.
+    pub fn doubt_of_headers(&self) -> Option<String> {
+        let is_open = self.doubt_of_status().is_some() && self.received.extent != Extent::Whole;
+        is_open.then(|| "a gRPC call may send more metadata until its node ends it".to_owned())
+    }
+
+    /// The number of its messages that had arrived before `window` began.
+    pub fn count_before(&self, window: &Window) -> usize {
+        self.received
+            .messages
+            .as_ref()
+            .map_or(0, |all| all.count_before(window.start))
+    }
+
+    /// Why its messages, which meet `condition`, do not show an effect of the steps in `window`.
+    pub async fn doubt_of_window(&self, condition: &Condition, window: &Window) -> Option<String> {
+        let older = self.count_before(window);
+        (older > 0 && self.is_met_only_by_older(condition, older).await).then(|| {
+            format!(
+                "the condition already held before the step `{}`, and the messages since then do not meet it; to wait for an earlier message, move this step above that one",
+                window.step
+            )
+        })
+    }
+
     /// Why its messages do not prove `condition`, which they meet.
     pub(super) async fn doubt_of_messages(&self, condition: &Condition) -> Option<String> {
-        // A condition that holds without any message is a claim of absence.
+        // A condition that holds without any message is a negative assertion.
         if self.received.extent != Extent::Whole
             && self.searched_in_events(condition).is_none()
-            && self.would_meet(condition, Arc::default()).await
+            && self.would_meet(condition, 0..0).await
         {
             return self.doubt_of_rest();
         }
-        let outdated = self.received.outdated.clone()?;
-        (self.would_meet(condition, outdated).await).then(|| OUTDATED.to_owned())
+        let outdated = self.received.outdated?;
+        self.is_met_only_by_older(condition, outdated)
+            .await
+            .then(|| OUTDATED.to_owned())
     }
 
-    async fn would_meet(&self, condition: &Condition, messages: Arc<[Event]>) -> bool {
+    /// Whether the first `older` messages meet `condition`, and the others by themselves do not.
+    async fn is_met_only_by_older(&self, condition: &Condition, older: usize) -> bool {
+        let count = self.received.messages.as_ref().map_or(0, Messages::count);
+        let older = older.min(count);
+        self.would_meet(condition, 0..older).await
+            && !self.would_meet(condition, older..count).await
+    }
+
+    /// Whether `condition` would hold if only the messages in `range` had arrived.
+    async fn would_meet(&self, condition: &Condition, range: Range<usize>) -> bool {
+        let Some(all) = &self.received.messages else {
+            return false;
+        };
         let headers = self.received.headers.clone();
-        let received = Received::of_messages(StatusCode::OK, headers, messages);
+        let received = Received::of_messages(StatusCode::OK, headers, all.only(range));
         let Ok(other) = Self::read(&self.client, &self.request, received, DONE_WITHIN).await else {
             return false;
         };
-        let part = other.part(&condition.value).await;
+        let part = other.tested_part(condition).await;
         part.is_ok_and(|it| other.meets(condition, it.value.as_ref()))
     }
 }
@@ -101,6 +143,8 @@ pub(in crate::node::client) fn doubt_of(extent: &Extent) -> Option<String> {
         Extent::Interrupted => Some(INTERRUPTED.to_owned()),
         Extent::Unconnected => Some(UNCONNECTED.to_owned()),
         Extent::Second => Some(SECOND.to_owned()),
-        Extent::Cut => Some(CUT_STREAM.to_owned()),
+        Extent::Late(step) => Some(format!(
+            "the stream was only opened after the step `{step}`, so it has missed any message that the node sent before then; open it above that step with `I send`"
+        )),
     }
 }

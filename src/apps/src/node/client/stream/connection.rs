@@ -1,270 +1,307 @@
 //! What carries the messages of a stream: a command, a WebSocket, a gRPC call, or the body of a response.
 
-use std::{convert::Infallible, future::pending, process::Stdio, time::Duration};
+use std::{future::pending, process::Stdio, time::Duration};
 
-use futures::{FutureExt as _, SinkExt as _, StreamExt as _};
-use node_http::{EventStream, LastWord, Splitter};
+use futures::{SinkExt as _, StreamExt as _};
+use node_http::{BodyError, OpenResponse};
+use parking_lot::Mutex;
 use readable::in_one_line;
-use reqwest::{StatusCode, header::HeaderMap};
+use reqwest::{
+    StatusCode,
+    header::{ACCEPT_ENCODING, HeaderMap, HeaderValue},
+};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     process::Child,
-    sync::{oneshot, watch},
+    sync::{mpsc, oneshot},
 };
-use tokio_tungstenite::tungstenite::Message;
 use trellis_clock::timeout;
 use trellis_os::Tether;
-use trellis_requests::{
-    BYTES_MAX, Protocol, Received, Request, RequestError, json,
-    streams::{Input, MESSAGE_BYTES_MAX},
-};
+use trellis_requests::{Received, Request, RequestError, RequestKind, json, messages::Message};
 
-use super::method::OpenCall;
+use super::{
+    Outgoing, Write,
+    end::StreamEnd,
+    log::{Carrier, Log},
+    method::{self, OpenCall},
+};
 use crate::node::client::{
-    NodeClient, Rendered,
+    NodeClient, Rendered, Route,
     command::Printed,
-    socket::{Socket, next_message},
+    exchange::{KeepOpen, Reply, copy},
+    socket::{CLOSE_WITHIN, Socket, finish_close, frame, next_message},
 };
 
-/// The number of messages of one stream.
-const MESSAGES_MAX: usize = 500_000;
-/// How long a node may take to accept the close of a WebSocket.
-const CLOSE_WITHIN: Duration = Duration::from_secs(1);
-/// The end of a stream whose response is complete.
-pub(super) const RESPONSE_ENDED: &str = "the node has ended its response";
+const READ_BYTES: usize = 64 << 10;
 
-/// The error says how a stream has ended.
-pub(super) type Ended<T = Infallible> = Result<T, String>;
+/// What steps write to a stream.
+pub(super) type Writes = mpsc::UnboundedReceiver<Write>;
 
-pub(super) enum Opening {
-    Open(Connection, Box<EventStream>),
-    Refused(Box<Received>),
+/// The result of sending a request that may turn out to be a stream.
+pub(in crate::node::client) enum Opening {
+    /// An ordinary response, or the refusal of a stream.
+    Whole(Box<Received>),
+    Open(Box<Opened>),
+}
+
+pub(in crate::node::client) struct Opened {
+    pub(super) connection: Connection,
+    pub(super) log: Log,
+    /// The first message to write, which is the body of the request.
+    pub(super) greeting: Option<Outgoing>,
 }
 
 pub(super) enum Connection {
     Command {
         child: Box<Child>,
-        /// Kills it with its children.
+        /// Kills the command with its children.
         _tether: Tether,
     },
     Socket(Box<Socket>),
     Method(OpenCall),
-    Body(Box<reqwest::Response>),
+    Body(Box<OpenResponse>),
 }
 
-/// Adds messages to a stream, up to its limits.
-pub(super) struct Collector<'a> {
-    stream: &'a watch::Sender<Option<EventStream>>,
-    splitter: Splitter,
-    bytes: usize,
-}
-
-pub(super) async fn open(
+/// Sends `rendered`, the rendered form of `own`, which has this `time_limit` for its response.
+///
+/// A gRPC server may send no head before it has the step's `message`, so a call takes that at once.
+pub(in crate::node::client) async fn open(
     client: &NodeClient,
     own: &Request,
-    rendered: Rendered,
+    rendered: &Rendered,
+    message: &mut Option<Outgoing>,
+    route: Route<'_>,
+    time_limit: Duration,
 ) -> Result<Opening, RequestError> {
-    let (connection, status, headers) = match rendered {
-        Rendered::Http(http) if own.protocol == Protocol::Socket => {
-            match client.open_socket(own, *http).await? {
-                Ok((socket, headers)) => (Connection::Socket(socket), StatusCode::OK, headers),
-                Err(refusal) => return Ok(Opening::Refused(refusal.into())),
+    let is_declared = own.stream.is_some();
+    if !is_declared && !matches!(own.kind, RequestKind::Http { .. }) {
+        let received = client
+            .send_rendered(own, rendered, route, time_limit)
+            .await?;
+        return Ok(Opening::Whole(received.into()));
+    }
+    let greeting = Outgoing::from_body(own, rendered);
+    let opening = async {
+        match (&own.kind, rendered) {
+            (RequestKind::Grpc { .. }, Rendered::Http(http)) => {
+                let first = greeting.into_iter().chain(message.take());
+                method::open(client, http, first.collect()).await
             }
-        }
-        Rendered::Http(http) => match client.begin_response(own, *http).await? {
-            Ok(response) => {
-                let (status, headers) = (response.status(), response.headers().clone());
-                (Connection::Body(response.into()), status, headers)
+            (RequestKind::WebSocket { .. }, Rendered::Http(http)) => {
+                Ok(match client.open_socket(own, copy(http)).await? {
+                    Ok((socket, headers)) => {
+                        let log = Log::new(Carrier::Http(StatusCode::OK), headers);
+                        Opening::open(Connection::Socket(socket), log, greeting)
+                    }
+                    Err(refusal) => Opening::Whole(refusal.into()),
+                })
             }
-            Err(refusal) => return Ok(Opening::Refused(refusal.into())),
-        },
-        Rendered::Command(line, _) | Rendered::Driver(line) => {
-            let (child, tether) = client.spawn(&line, Stdio::piped())?;
-            let command = Connection::Command {
-                child: child.into(),
-                _tether: tether,
-            };
-            (command, StatusCode::OK, HeaderMap::new())
+            (_, Rendered::Http(http)) => open_response(client, own, http, route).await,
+            (_, Rendered::Command(line, _) | Rendered::Driver(line)) => {
+                let (child, tether) = client.spawn(line, Stdio::piped())?;
+                let command = Connection::Command {
+                    child: child.into(),
+                    _tether: tether,
+                };
+                Ok(Opening::open(
+                    command,
+                    Log::new(Carrier::Command, HeaderMap::new()),
+                    greeting,
+                ))
+            }
         }
     };
-    let head = EventStream::of_messages(status, headers);
-    Ok(Opening::Open(connection, head.into()))
+    timeout(time_limit, Box::pin(opening))
+        .await
+        .map_err(|_| RequestError::TimedOut(time_limit))?
+}
+
+async fn open_response(
+    client: &NodeClient,
+    own: &Request,
+    http: &reqwest::Request,
+    route: Route<'_>,
+) -> Result<Opening, RequestError> {
+    let mut http = copy(http);
+    let mut keep_open = KeepOpen::Events;
+    if own.stream.is_some() {
+        keep_open = KeepOpen::Success;
+        // Many servers hold back compressed data until a buffer is full, which would delay messages.
+        let identity = HeaderValue::from_static("identity");
+        http.headers_mut()
+            .entry(ACCEPT_ENCODING)
+            .or_insert(identity);
+    }
+    match client.exchange(own, &http, route, keep_open).await? {
+        Reply::Whole(received) => Ok(Opening::Whole(received)),
+        Reply::Open(response) => {
+            let log = Log::new(Carrier::Http(response.status), response.headers.clone());
+            Ok(Opening::open(Connection::Body(response), log, None))
+        }
+        Reply::Upgraded(_) => unreachable!("only a WebSocket asks for an upgrade"),
+    }
+}
+
+impl Opening {
+    pub(super) fn open(connection: Connection, log: Log, greeting: Option<Outgoing>) -> Self {
+        Self::Open(Box::new(Opened {
+            connection,
+            log,
+            greeting,
+        }))
+    }
 }
 
 impl Connection {
-    /// Adds its messages to `stream`, and writes its `input`. Returns how it has ended, unless it is `closed` first.
+    /// Adds its messages to `log`, and performs the `writes`, until it ends or is `closed`.
     pub(super) async fn follow(
         mut self,
-        stream: &watch::Sender<Option<EventStream>>,
-        input: Input,
+        log: &Mutex<Log>,
+        writes: Writes,
         closed: oneshot::Receiver<()>,
-    ) -> Option<String> {
-        let collector = &mut Collector {
-            stream,
-            splitter: Splitter::default(),
-            bytes: 0,
-        };
+    ) -> StreamEnd {
         let followed = async {
             match &mut self {
-                Self::Command { child, .. } => follow_command(child, collector, input).await,
-                Self::Socket(socket) => follow_socket(socket, collector, input).await,
-                Self::Method(call) => call.follow(collector, input).await,
-                Self::Body(response) => follow_body(response, collector).await,
+                Self::Command { child, .. } => follow_command(child, log, writes).await,
+                Self::Socket(socket) => follow_socket(socket, log, writes).await,
+                Self::Method(call) => call.follow(log, writes).await,
+                Self::Body(response) => follow_body(response, log).await,
             }
         };
-        tokio::select! {
-            Err(end) = followed => return Some(end),
-            _ = closed => {}
-        }
-        match &mut self {
-            Self::Socket(socket) => {
-                drop(timeout(CLOSE_WITHIN, close_socket(socket, collector)).await);
+        let end = tokio::select! {
+            Err(end) = followed => Some(end),
+            _ = closed => None,
+        };
+        let closing = match (&mut self, end) {
+            (Self::Socket(socket), Some(end)) => {
+                finish_close(socket).await;
+                Err(end)
             }
-            Self::Method(call) => return call.close(collector).await.err(),
-            Self::Command { .. } | Self::Body(_) => {}
-        }
-        None
+            (_, Some(end)) => Err(end),
+            (Self::Socket(socket), None) => timeout(CLOSE_WITHIN, close_socket(socket, log))
+                .await
+                .unwrap_or(Ok(())),
+            (Self::Method(call), None) => call.close(log).await,
+            (Self::Command { .. } | Self::Body(_), None) => Ok(()),
+        };
+        closing.err().unwrap_or(StreamEnd::ClosedByStep)
     }
 }
 
 async fn follow_command(
     child: &mut Child,
-    collector: &mut Collector<'_>,
-    mut input: Input,
-) -> Ended {
+    log: &Mutex<Log>,
+    mut writes: Writes,
+) -> Result<!, StreamEnd> {
     let mut output = child.stdout.take().expect("it is piped");
-    let mut pipe = child.stdin.take().expect("it is piped");
-    let errors = Printed::default();
+    let mut errors = child.stderr.take().expect("it is piped");
+    let mut input = child.stdin.take().expect("it is piped");
+    let printed = Printed::default();
     let read = async {
-        let mut buffer = vec![0; 64 << 10];
+        let mut buffer = vec![0; READ_BYTES];
         while let Ok(count @ 1..) = output.read(&mut buffer).await {
-            collector.add_bytes(&buffer[..count])?;
+            log.lock().add_bytes(&buffer[..count])?;
         }
-        collector.finish()
+        log.lock().finish()
     };
-    let read_errors = errors.follow(child.stderr.take().expect("it is piped"));
+    let read_errors = async {
+        let mut buffer = vec![0; READ_BYTES];
+        while let Ok(count @ 1..) = errors.read(&mut buffer).await {
+            printed.push(&buffer[..count]);
+            log.lock().add_errors(&buffer[..count]);
+        }
+        Ok(())
+    };
     let write = async {
-        while let Some((mut message, written)) = input.recv().await {
-            if json::check_syntax(&message).is_ok() {
-                message = readable::joined(message.lines().map(str::trim), " ");
+        while let Some((outgoing, written)) = writes.recv().await {
+            let Outgoing::Message { content, .. } = outgoing else {
+                continue;
+            };
+            let mut line = String::from_utf8_lossy_owned(content);
+            if json::check_syntax(&line).is_ok() {
+                line = readable::joined(line.lines().map(str::trim), " ");
             }
-            message.push('\n');
-            if pipe.write_all(message.as_bytes()).await.is_ok() {
+            line.push('\n');
+            if input.write_all(line.as_bytes()).await.is_ok() {
                 drop(written.send(Ok(())));
             }
         }
-        pending::<Infallible>().await
+        pending().await
     };
     let end = async {
-        tokio::try_join!(read, read_errors.map(Ok))?;
-        let status = child.wait().await.map_err(|it| it.to_string())?;
-        Err(format!(
-            "the command has ended ({status}){}",
-            errors.quoted()
-        ))
+        tokio::try_join!(read, read_errors)?;
+        let status = child
+            .wait()
+            .await
+            .map_err(|error| StreamEnd::Broken(error.to_string()))?;
+        let printed = printed.quoted();
+        Err(StreamEnd::Exited { status, printed })
     };
     tokio::select! {
         end = end => end,
-        never = write => Ok(never),
+        never = write => never,
     }
 }
 
 async fn follow_socket(
     socket: &mut Socket,
-    collector: &mut Collector<'_>,
-    mut input: Input,
-) -> Ended {
+    log: &Mutex<Log>,
+    mut writes: Writes,
+) -> Result<!, StreamEnd> {
     let (mut sink, mut source) = socket.split();
     let read = async {
         loop {
-            let message = next_message(&mut source).await.map_err(|end| {
-                end.code
-                    .inspect(|code| collector.end_with((*code).into(), None));
-                end.text
+            let content = next_message(&mut source).await.inspect_err(|end| {
+                if let StreamEnd::Closed {
+                    code: Some(code),
+                    reason,
+                } = end
+                {
+                    log.lock().close_socket(*code, reason.clone());
+                }
             })?;
-            collector.add(String::from_utf8_lossy(&message).into())?;
+            let message = Message::from_bytes(&content);
+            log.lock().add(message)?;
         }
     };
     let write = async {
-        while let Some((message, written)) = input.recv().await {
-            if sink.send(Message::text(message)).await.is_ok() {
+        while let Some((outgoing, written)) = writes.recv().await {
+            if let Outgoing::Message { content, is_binary } = outgoing
+                && sink.send(frame(content, is_binary)).await.is_ok()
+            {
                 drop(written.send(Ok(())));
             }
         }
-        pending::<Infallible>().await
+        pending().await
     };
     tokio::select! {
         end = read => end,
-        never = write => Ok(never),
+        never = write => never,
     }
 }
 
-/// The messages up to the node's own close were sent while the socket was open.
-async fn close_socket(socket: &mut Socket, collector: &mut Collector<'_>) -> Ended<()> {
+/// The messages up to the node's own close frame were sent while the socket was open.
+async fn close_socket(socket: &mut Socket, log: &Mutex<Log>) -> Result<(), StreamEnd> {
     drop(Socket::close(socket, None).await);
-    while let Ok(message) = next_message(socket).await {
-        collector.add(String::from_utf8_lossy(&message).into())?;
+    loop {
+        match next_message(socket).await {
+            Ok(content) => log.lock().add(Message::from_bytes(&content))?,
+            Err(end @ StreamEnd::MessageTooLarge) => return Err(end),
+            Err(_) => return Ok(()),
+        }
     }
-    Ok(())
 }
 
-async fn follow_body(response: &mut reqwest::Response, collector: &mut Collector<'_>) -> Ended {
-    let broken = |error: reqwest::Error| in_one_line(&error.without_url());
-    while let Some(chunk) = response.chunk().await.map_err(broken)? {
-        collector.add_bytes(&chunk)?;
+async fn follow_body(response: &mut OpenResponse, log: &Mutex<Log>) -> Result<!, StreamEnd> {
+    let end_of = |error: BodyError| match error {
+        BodyError::TooLarge { .. } => StreamEnd::TooLarge,
+        error => StreamEnd::Broken(in_one_line(&error)),
+    };
+    while let Some(chunk) = response.chunk().await.map_err(end_of)? {
+        log.lock().add_bytes(&chunk)?;
     }
-    collector.finish()?;
-    Err(RESPONSE_ENDED.to_owned())
-}
-
-impl Collector<'_> {
-    pub(super) fn add(&mut self, message: String) -> Ended<()> {
-        self.keep(message.len(), |stream| stream.add(message))
-    }
-
-    pub(super) fn end_with(&mut self, status: i32, result: Option<String>) {
-        let word = LastWord { status, result };
-        self.stream
-            .send_modify(|it| it.as_mut().expect("it has begun").last_word = Some(word));
-    }
-
-    fn add_bytes(&mut self, bytes: &[u8]) -> Ended<()> {
-        let has_events = |stream: &EventStream| EventStream::are_events(&stream.headers);
-        if self.stream.borrow().as_ref().is_some_and(has_events) {
-            return self.keep(bytes.len(), |stream| stream.push(bytes));
-        }
-        for message in self.splitter.push(bytes) {
-            self.add(message)?;
-        }
-        if self.splitter.pending_bytes() > MESSAGE_BYTES_MAX {
-            return Err(format!(
-                "a message has more than {} MiB",
-                MESSAGE_BYTES_MAX >> 20
-            ));
-        }
-        Ok(())
-    }
-
-    fn finish(&mut self) -> Ended<()> {
-        let last = std::mem::take(&mut self.splitter).finish();
-        last.map_or(Ok(()), |it| self.add(it))
-    }
-
-    fn keep(&mut self, bytes: usize, add: impl FnOnce(&mut EventStream)) -> Ended<()> {
-        self.bytes += bytes;
-        let count = self
-            .stream
-            .borrow()
-            .as_ref()
-            .map_or(0, |it| it.events.len());
-        if self.bytes > BYTES_MAX || count >= MESSAGES_MAX {
-            let mib = BYTES_MAX >> 20;
-            return Err(format!(
-                "it has passed {mib} MiB or {MESSAGES_MAX} messages"
-            ));
-        }
-        self.stream
-            .send_modify(|it| add(it.as_mut().expect("it has begun")));
-        Ok(())
-    }
+    let mut log = log.lock();
+    log.trailers = std::mem::take(&mut response.trailers);
+    log.finish()?;
+    Err(StreamEnd::Completed)
 }

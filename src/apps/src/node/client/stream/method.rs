@@ -6,149 +6,188 @@ use futures::{
     StreamExt as _,
     stream::{self, BoxStream},
 };
-use node_http::EventStream;
+use parking_lot::Mutex;
 use readable::in_one_line;
-use reqwest::{StatusCode, header::HeaderMap};
+use reqwest::header::HeaderMap;
 use tokio::sync::mpsc;
 use trellis_clock::timeout;
 use trellis_requests::{
-    Received, RequestError,
+    RequestError, Undecoded,
     grpc::{Method, Part},
-    streams::Input,
+    messages::Message,
 };
 
-use super::connection::{Collector, Connection, Ended, Opening};
+use super::{
+    Outgoing,
+    connection::{Connection, Opening, Writes},
+    end::StreamEnd,
+    log::{Carrier, Log},
+};
 use crate::node::client::NodeClient;
 
 /// How long the first step waits for a refusal, or for a sign that the node has taken the call. Many servers give none before their first message.
 const HEAD_WITHIN: Duration = Duration::from_millis(500);
-/// How long a node may take to answer a call whose messages have ended.
+/// How long a node may take to end a call whose messages have ended.
 const RESULT_WITHIN: Duration = Duration::from_secs(10);
 
-pub(in crate::node::client) struct OpenCall {
+pub(super) struct OpenCall {
+    sender: Sender,
+    receiver: Receiver,
+}
+
+struct Sender {
     method: Arc<dyn Method>,
-    parts: BoxStream<'static, Part>,
     /// `None` once the messages of the call have ended.
     output: Option<mpsc::UnboundedSender<Vec<u8>>>,
     /// The message of a method that takes only one.
     only: Option<Vec<u8>>,
 }
 
+struct Receiver {
+    parts: BoxStream<'static, Part>,
+    gives_stream: bool,
+    /// The message of a method that returns only one, which becomes the answer with the status.
+    result: Option<(String, Vec<Undecoded>)>,
+}
+
 /// Begins the call with these `messages`. If the method takes only one, that is the last of them.
 pub(super) async fn open(
     client: &NodeClient,
     http: &reqwest::Request,
-    messages: Vec<String>,
+    mut messages: Vec<Outgoing>,
 ) -> Result<Opening, RequestError> {
     let method = client.method(http).await?;
     let (output, mut unsent) = mpsc::unbounded_channel();
-    let mut only = None;
-    if method.takes_stream() {
-        for message in &messages {
-            drop(output.send(method.encode(message)?));
-        }
-    } else {
-        let message = only.insert(method.encode(messages.last().map_or("{}", |it| it))?);
-        drop(output.send(message.clone()));
+    let mut sender = Sender {
+        method: Arc::clone(&method),
+        output: Some(output),
+        only: None,
+    };
+    if !method.takes_stream() {
+        let empty = Outgoing::Message {
+            content: b"{}".to_vec(),
+            is_binary: false,
+        };
+        messages = vec![messages.pop().unwrap_or(empty)];
     }
+    for message in messages {
+        sender.send(message)?;
+    }
+    let gives_stream = method.gives_stream();
     let input = stream::poll_fn(move |context| unsent.poll_recv(context));
-    let target = client.target(http, None);
-    let mut parts = Arc::clone(&method).open(target, input.boxed()).await?;
-    let output = only.is_none().then_some(output);
+    let mut parts = method
+        .open(client.target(http, None), input.boxed())
+        .await?;
 
-    let mut first = timeout(HEAD_WITHIN, parts.next()).await.ok().flatten();
-    let mut headers = HeaderMap::new();
-    if let Some(Part::Head(metadata)) = &mut first {
-        headers = std::mem::take(metadata);
-        first = None;
-    }
-    match first {
-        Some(Part::End(Ok(end))) if !end.answer.is_success => Ok(Opening::Refused(end)),
-        Some(Part::End(Err(error))) => Err(error),
-        first => {
-            let call = OpenCall {
-                method,
-                parts: stream::iter(first).chain(parts).boxed(),
-                output,
-                only,
-            };
-            let head = EventStream::of_messages(StatusCode::OK, headers);
-            Ok(Opening::Open(Connection::Method(call), head.into()))
+    let mut log = Log::new(Carrier::Grpc, HeaderMap::new());
+    let first = match timeout(HEAD_WITHIN, parts.next()).await.ok().flatten() {
+        Some(Part::End(Ok(end))) if !end.answer.is_success => return Ok(Opening::Whole(end)),
+        Some(Part::End(Err(error))) => return Err(error),
+        Some(Part::Head(metadata)) => {
+            log.add_metadata(&metadata);
+            None
         }
-    }
+        first => first,
+    };
+    let receiver = Receiver {
+        parts: stream::iter(first).chain(parts).boxed(),
+        gives_stream,
+        result: None,
+    };
+    Ok(Opening::open(
+        Connection::Method(OpenCall { sender, receiver }),
+        log,
+        None,
+    ))
 }
 
 impl OpenCall {
     pub(super) async fn follow(
         &mut self,
-        collector: &mut Collector<'_>,
-        mut input: Input,
-    ) -> Ended {
+        log: &Mutex<Log>,
+        mut writes: Writes,
+    ) -> Result<!, StreamEnd> {
         let write = async {
-            while let Some((message, written)) = input.recv().await {
-                let sent = self.method.encode(&message).and_then(|message| {
-                    match &self.output {
-                        Some(output) => drop(output.send(message)),
-                        None if self.only == Some(message) => {}
-                        None => return Err(RequestError::SecondMessage),
-                    }
-                    Ok(())
-                });
-                drop(written.send(sent));
+            while let Some((outgoing, written)) = writes.recv().await {
+                drop(written.send(self.sender.send(outgoing)));
             }
             pending().await
         };
         tokio::select! {
-            end = read(&mut self.parts, &*self.method, collector) => Err(ended_with(&*end?)),
-            never = write => Ok(never),
+            end = self.receiver.read(log) => Err(end),
+            never = write => never,
         }
     }
 
-    /// A method that gives one message does so after the last one that it takes.
-    pub(super) async fn close(&mut self, collector: &mut Collector<'_>) -> Ended<()> {
-        if self.method.gives_stream() {
+    /// Ends the messages of a method that takes several, since a node may only respond after that.
+    pub(super) async fn close(&mut self, log: &Mutex<Log>) -> Result<(), StreamEnd> {
+        if !self.sender.method.takes_stream() {
             return Ok(());
         }
-        self.output = None;
-        let end = timeout(
-            RESULT_WITHIN,
-            read(&mut self.parts, &*self.method, collector),
-        )
-        .await;
-        let end = end.map_err(|_| RequestError::TimedOut(RESULT_WITHIN).to_string())??;
-        if end.answer.is_success {
-            return Ok(());
+        self.sender.output = None;
+        let gives_stream = self.receiver.gives_stream;
+        match timeout(RESULT_WITHIN, self.receiver.read(log)).await {
+            Ok(StreamEnd::CallSucceeded) => Ok(()),
+            // A subscription may go on, or take the end of its input for a cancellation. All of
+            // its messages up to this step have arrived in both cases.
+            Ok(StreamEnd::CallFailed(_)) | Err(_) if gives_stream => Ok(()),
+            Ok(end) => Err(end),
+            Err(_) => Err(StreamEnd::Broken(
+                RequestError::TimedOut(RESULT_WITHIN).to_string(),
+            )),
         }
-        Err(ended_with(&end))
     }
 }
 
-/// Collects the messages up to the status.
-async fn read(
-    parts: &mut BoxStream<'static, Part>,
-    method: &dyn Method,
-    collector: &mut Collector<'_>,
-) -> Ended<Box<Received>> {
-    let mut only = None;
-    loop {
-        match parts.next().await.expect("the last part is the end") {
-            Part::Head(_) => {}
-            Part::Message(json, _) if method.gives_stream() => collector.add(json)?,
-            Part::Message(json, _) => only = Some(json),
-            Part::End(end) => {
-                let end = end.map_err(|error| in_one_line(&error))?;
-                let error = (!end.answer.is_success).then(|| end.answer.text.clone());
-                collector.end_with(end.answer.status, error.or(only));
-                return Ok(end);
+impl Sender {
+    fn send(&mut self, outgoing: Outgoing) -> Result<(), RequestError> {
+        let Outgoing::Message { content, .. } = outgoing else {
+            self.output = None;
+            return Ok(());
+        };
+        let message = self.method.encode(&String::from_utf8_lossy(&content))?;
+        match &self.output {
+            Some(output) => drop(output.send(message.clone())),
+            // A later step may repeat the doc string with which the call has begun.
+            None if self.only.as_ref() == Some(&message) => {}
+            None => return Err(RequestError::SecondMessage),
+        }
+        if !self.method.takes_stream() {
+            self.output = None;
+            self.only = Some(message);
+        }
+        Ok(())
+    }
+}
+
+impl Receiver {
+    /// Collects the metadata and the messages up to the status.
+    async fn read(&mut self, log: &Mutex<Log>) -> StreamEnd {
+        let mut end = loop {
+            match self.parts.next().await.expect("the last part is the end") {
+                Part::Head(metadata) => log.lock().add_metadata(&metadata),
+                Part::Message(json, undecoded) if self.gives_stream => {
+                    let message = Message::from_json(&json, undecoded);
+                    if let Err(end) = log.lock().add(message) {
+                        return end;
+                    }
+                }
+                Part::Message(json, undecoded) => self.result = Some((json, undecoded)),
+                Part::End(Ok(end)) => break end,
+                Part::End(Err(error)) => return StreamEnd::Broken(in_one_line(&error)),
             }
+        };
+        if !end.answer.is_success {
+            let error = end.answer.without_advice();
+            log.lock().close_call(end, true);
+            return StreamEnd::CallFailed(error);
         }
+        let has_result = self.result.is_some();
+        if let Some((json, undecoded)) = self.result.take() {
+            end.answer.text = json;
+            end.undecoded = undecoded;
+        }
+        log.lock().close_call(end, has_result);
+        StreamEnd::CallSucceeded
     }
-}
-
-fn ended_with(end: &Received) -> String {
-    if end.answer.is_success {
-        return "the node has ended it with OK; if it should end, send it `expecting OK`"
-            .to_owned();
-    }
-    format!("the node has ended it with {}", end.answer.without_advice())
 }

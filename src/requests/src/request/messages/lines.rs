@@ -1,34 +1,37 @@
-//! Splits an output that goes on into messages: JSON values, which may have several lines, and else lines of text.
+//! Splits an output into messages: JSON values, which may have several lines, and otherwise lines.
 
 use serde::de::IgnoredAny;
 use serde_json::Deserializer;
 
+use super::Message;
+
 /// The bytes that belong to no complete message yet.
 #[derive(Default)]
-pub struct Splitter(Vec<u8>);
+pub(super) struct Lines(Vec<u8>);
 
-impl Splitter {
+impl Lines {
     /// The messages that these further `bytes` complete.
-    pub fn push(&mut self, bytes: &[u8]) -> Vec<String> {
+    pub(super) fn push(&mut self, bytes: &[u8]) -> Vec<Message> {
         self.0.extend(bytes);
         let mut messages = Vec::new();
         let mut rest = self.0.trim_ascii_start();
         while let Some(length) = first_length(rest) {
-            messages.push(String::from_utf8_lossy(rest[..length].trim_ascii_end()).into_owned());
+            messages.push(Message::from_bytes(rest[..length].trim_ascii_end()));
             rest = rest[length..].trim_ascii_start();
         }
         self.0.drain(..self.0.len() - rest.len());
         messages
     }
 
-    /// The size of the message that has begun.
-    pub fn pending_bytes(&self) -> usize {
-        self.0.len()
+    /// The message that has begun.
+    pub(super) fn pending(&self) -> &[u8] {
+        &self.0
     }
 
     /// That message, at the end of the output.
-    pub fn finish(self) -> Option<String> {
-        (!self.0.is_empty()).then(|| String::from_utf8_lossy(self.0.trim_ascii_end()).into_owned())
+    pub(super) fn finish(&mut self) -> Option<Message> {
+        let last = std::mem::take(&mut self.0);
+        (!last.is_empty()).then(|| Message::from_bytes(last.trim_ascii_end()))
     }
 }
 
@@ -71,12 +74,13 @@ mod tests {
             "last",
         ];
         for size in 1..=output.len() {
-            let mut splitter = Splitter::default();
+            let mut lines = Lines::default();
             let chunks = output.as_bytes().chunks(size);
-            let mut messages: Vec<_> = chunks.flat_map(|it| splitter.push(it)).collect();
-            messages.extend(splitter.finish());
-            assert_eq!(messages, expected, "in chunks of {size}");
+            let mut messages: Vec<_> = chunks.flat_map(|it| lines.push(it)).collect();
+            messages.extend(lines.finish());
+            let texts: Vec<_> = messages.iter().map(|it| it.data.as_str()).collect();
+            assert_eq!(texts, expected, "in chunks of {size}");
         }
-        assert_eq!(Splitter::default().push(b"[1] text\n"), ["[1] text"]);
+        assert_eq!(Lines::default().push(b"[1] text\n")[0].data, "[1] text");
     }
 }

@@ -1,26 +1,20 @@
 //! The text of server-sent events, which has one spelling, and the search in it.
 
-use std::fmt::Write as _;
+use std::{fmt::Write as _, sync::Arc};
 
-use node_http::Event;
-
+use super::Message;
 use crate::data::text::has_text;
 
 /// The fields of an event, in the order of its text.
 const FIELDS: [&str; 4] = ["retry", "id", "event", "data"];
 
-/// The text of `events`, without the default type.
-fn text_of(events: &[Event]) -> String {
-    written(events, None)
-}
-
 /// Whether `part` is in the fields, the data or the comments of `events`. A `part` that begins with `event:` is only about their types.
-pub fn contain(events: &[Event], part: &str) -> bool {
+pub(super) fn contain(events: &[Arc<Message>], part: &str) -> bool {
     let fields = respelt(part);
     let text = text_for(events, &fields);
-    let is_in_data = || (events.iter()).any(|it| !it.is_comment && has_text(&it.data, part));
+    let is_in_data = || (events.iter()).any(|it| !it.is_comment() && has_text(&it.data, part));
     let is_in_comment = || {
-        let mut comments = events.iter().filter(|it| it.is_comment);
+        let mut comments = events.iter().filter(|it| it.is_comment());
         comments.any(|it| match part.strip_prefix(':') {
             Some(beginning) => it.data.starts_with(beginning.trim()) || it.data.contains(part),
             None => it.data.contains(part),
@@ -35,37 +29,30 @@ pub fn contain(events: &[Event], part: &str) -> bool {
 }
 
 /// Whether `whole` is the text of `events`, in any spelling.
-pub fn are(events: &[Event], whole: &str) -> bool {
+pub(super) fn are(events: &[Arc<Message>], whole: &str) -> bool {
     let fields = respelt(whole);
     text_for(events, &fields).trim() == fields.trim()
 }
 
-/// The fewest last events whose text is longer than `bytes`, or else all.
-pub fn last_beyond(events: &[Event], bytes: usize) -> &[Event] {
-    let mut length = 0;
-    let first = events.iter().rposition(|event| {
-        length += text_of(std::slice::from_ref(event)).len();
-        length > bytes
-    });
-    &events[first.unwrap_or_default()..]
-}
-
 /// The text in which to look for `fields`. If they name a type, every event shows one.
-fn text_for(events: &[Event], fields: &str) -> String {
+fn text_for(events: &[Arc<Message>], fields: &str) -> String {
     let names_type = fields.lines().any(|it| it.starts_with("event:"));
     written(events, names_type.then_some("message"))
 }
 
-fn written(events: &[Event], default_kind: Option<&str>) -> String {
+fn written(events: &[Arc<Message>], default_kind: Option<&str>) -> String {
     let mut text = String::new();
-    for event in events.iter().filter(|it| !it.is_comment) {
-        if let Some(retry_ms) = event.retry_ms {
+    for event in events.iter().filter(|it| !it.is_comment()) {
+        let Some(fields) = &event.fields else {
+            continue;
+        };
+        if let Some(retry_ms) = fields.retry_ms {
             let _ = writeln!(text, "retry: {retry_ms}");
         }
-        if let Some(id) = &event.id {
+        if let Some(id) = &fields.id {
             text.extend(["id: ", id, "\n"]);
         }
-        if let Some(kind) = event.kind.as_deref().or(default_kind) {
+        if let Some(kind) = fields.kind.as_deref().or(default_kind) {
             text.extend(["event: ", kind, "\n"]);
         }
         for line in event.data.split('\n') {
@@ -102,19 +89,12 @@ fn field_of(text: &str) -> Option<(&str, &str)> {
 
 #[cfg(test)]
 mod tests {
-    use node_http::EventStream;
-    use reqwest::{
-        StatusCode,
-        header::{CONTENT_TYPE, HeaderMap},
-    };
-
     use super::*;
+    use crate::request::messages::sse::EventParser;
 
-    fn parsed(body: &str) -> Vec<Event> {
-        let headers = HeaderMap::from_iter([(CONTENT_TYPE, "text/event-stream".parse().unwrap())]);
-        let mut stream = EventStream::begin(StatusCode::OK, &headers).unwrap();
-        stream.push(body.as_bytes());
-        stream.events
+    fn parsed(body: &str) -> Vec<Arc<Message>> {
+        let events = EventParser::default().push(body.as_bytes());
+        events.into_iter().map(Arc::new).collect()
     }
 
     #[test]
@@ -153,7 +133,7 @@ mod tests {
                 .all(|it| contain(&events, it))
         );
         assert!(!contain(&events, "event: paid"));
-        assert_eq!(text_of(&events), "");
+        assert_eq!(written(&events, None), "");
     }
 
     #[test]
