@@ -1,89 +1,81 @@
-//! One HTTP/2 connection, which carries one call at a time. Its messages are bytes.
+//! One HTTP/2 connection to a node, and the calls on it. Their messages are bytes.
 //!
-//! `tonic` also gives a status to a broken connection. That must not pass for an answer, since the node may have acted on the call.
+//! This speaks gRPC directly, because a client library hides facts that a verdict depends on.
+//! `tonic` gives a status to a broken connection although the node may have acted on the call,
+//! drops metadata and surplus messages, and panics on damaged error details.
 
 use std::{
-    error::Error,
-    fmt, io, iter,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    task::{Context, Poll},
+    collections::BTreeSet, convert::Infallible, error::Error, io, iter, sync::Arc, time::Duration,
 };
 
-use bytes::{Buf as _, BufMut as _, Bytes};
-use futures::{Stream, future::BoxFuture};
-use http_body_util::BodyExt as _;
+use bytes::Bytes;
+use futures::{
+    StreamExt as _,
+    stream::{self, BoxStream},
+};
+use http_body_util::StreamBody;
 use hyper::{
-    HeaderMap, Uri,
+    HeaderMap, Method, Request, Uri, Version,
+    body::Frame,
     client::conn::http2::{self, SendRequest},
-    header::{CONTENT_LENGTH, HOST},
+    header::{CONTENT_LENGTH, CONTENT_TYPE, HOST, HeaderValue, TE},
+    http::uri::{Authority, Scheme},
 };
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use node_http::{HttpError, TlsConfig};
+use node_http::TlsConfig;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::{TlsConnector, rustls::pki_types::ServerName};
-use tonic::{
-    Request, Response, Status, Streaming,
-    body::Body,
-    client::{Grpc, GrpcService},
-    codec::{BufferSettings, Codec, DecodeBuf, Decoder, EncodeBuf, Encoder},
-    metadata::MetadataMap,
-};
-use trellis_requests::{RequestError, grpc::Target, streams::MESSAGE_BYTES_MAX};
+use trellis_requests::{RequestError, grpc::Target};
 use url::Position;
 
-/// Most messages are small, and a buffer grows.
-const BUFFER_BYTES: usize = 512;
+use crate::response::{ENCODINGS, Item, Message, Response, Status, broken, no_response};
+
+/// `h2` silently cuts off trailers that exceed its limit. So its limit is far above the one that
+/// [`Response`] enforces and reports.
+const HEADER_LIST_BYTES_MAX: u32 = 64 << 20;
+/// `h2` closes a connection on which too many small frames are unread, and derives that limit from
+/// this window. It is large enough that a burst of small messages fills the much smaller window of
+/// its call first, so that the node waits for the reader.
+const CONNECTION_WINDOW_BYTES: u32 = 256 << 20;
+/// `grpc-timeout` has at most eight digits.
+const TIMEOUT_AMOUNT_MAX: u128 = 99_999_999;
 
 type Failure = Box<dyn Error + Send + Sync>;
+type Body = StreamBody<BoxStream<'static, Result<Frame<Bytes>, Infallible>>>;
 
 pub(crate) struct Channel {
-    grpc: Grpc<Connection>,
-    connection: Connection,
-    origin: Uri,
-    metadata: MetadataMap,
-    is_kept: bool,
-}
-
-#[derive(Clone)]
-struct Connection {
     sender: SendRequest<Body>,
-    /// Whether the node has sent a status for the last call.
-    has_status: Arc<AtomicBool>,
+    envelope: Envelope,
+    is_kept: bool,
+    /// The types that the node could not describe, so that a load does not ask for them again with
+    /// each response. A restarted node may know more types, and gets a new connection.
+    pub(crate) undescribed: BTreeSet<String>,
 }
 
-/// Leaves messages as they are.
-struct Raw;
+/// What a request sends with its call, and with each question about the schema.
+struct Envelope {
+    scheme: Scheme,
+    authority: Authority,
+    metadata: HeaderMap,
+}
 
 impl Channel {
     /// A new connection to `target`.
     pub(crate) async fn open(target: Target<'_>) -> Result<Box<Self>, RequestError> {
-        let failed = |error: Failure| RequestError::Http(HttpError::of_connection(error));
-        let connection = Connection {
-            sender: connect(target).await.map_err(failed)?,
-            has_status: Arc::default(),
-        };
-        let url = target.request.url();
-        let host = &url[Position::BeforeHost..Position::AfterPort];
-        let origin = format!("{}://{host}", url.scheme()).parse::<Uri>();
-        let origin = origin.map_err(|error| failed(error.into()))?;
-        let grpc = Grpc::with_origin(connection.clone(), origin.clone());
+        let envelope = Envelope::new(target)?;
         Ok(Box::new(Self {
-            grpc: grpc.max_decoding_message_size(MESSAGE_BYTES_MAX),
-            connection,
-            origin,
-            metadata: metadata_of(target),
+            sender: connect(target).await.map_err(no_response)?,
+            envelope,
             is_kept: false,
+            undescribed: BTreeSet::new(),
         }))
     }
 
     /// A kept connection to `target`, or else a new one.
     pub(crate) async fn take(target: Target<'_>) -> Result<Box<Self>, RequestError> {
         while let Some(mut kept) = target.connections.take_other::<Self>(key_of(target)) {
-            if !kept.connection.sender.is_closed() {
-                kept.metadata = metadata_of(target);
+            if !kept.sender.is_closed() {
+                kept.envelope = Envelope::new(target)?;
                 return Ok(kept);
             }
         }
@@ -107,161 +99,122 @@ impl Channel {
         self.is_kept && iter::successors(error.source(), |it| (*it).source()).any(is_unbegun)
     }
 
-    /// Sends one message, and reads one.
+    /// Sends one [framed](frame) message, and reads the response. The status includes all metadata.
     pub(crate) async fn unary(
-        &mut self,
-        path: &str,
-        message: Bytes,
-    ) -> Result<Result<Response<Bytes>, Status>, RequestError> {
-        let request = self.request(message);
-        let path = path.parse().expect("it is the path of a URL");
-        let result = self.grpc.unary(request, path, Raw).await;
-        self.answered(result)
-    }
-
-    /// Sends `messages`, and returns when the node begins its response.
-    pub(crate) async fn streaming(
-        &mut self,
-        path: &str,
-        messages: impl Stream<Item = Bytes> + Send + 'static,
-    ) -> Result<Response<Streaming<Bytes>>, Status> {
-        let request = self.request(messages);
-        let path = path.parse().expect("it is the path of a URL");
-        self.grpc.streaming(request, path, Raw).await
-    }
-
-    /// The `result` with which a call has ended, if that is the word of the node.
-    pub(crate) fn answered<T>(
         &self,
-        result: Result<T, Status>,
-    ) -> Result<Result<T, Status>, RequestError> {
-        let has_status = self.connection.has_status.swap(false, Ordering::Relaxed);
-        let error: Failure = match result {
-            result if has_status => return Ok(result),
-            Ok(_) => "the response has ended without a status of gRPC".into(),
-            Err(status) if status.source().is_some() => Broken(status).into(),
-            Err(status) => status.message().trim_start_matches("Error, ").into(),
-        };
-        Err(RequestError::Http(HttpError::of_connection(error)))
-    }
-
-    /// Another handle of the same connection, for questions during a streaming call.
-    pub(crate) fn second(&self) -> Self {
-        let connection = Connection {
-            sender: self.connection.sender.clone(),
-            has_status: Arc::default(),
-        };
-        Self {
-            grpc: Grpc::with_origin(connection.clone(), self.origin.clone()),
-            connection,
-            origin: self.origin.clone(),
-            metadata: self.metadata.clone(),
-            is_kept: false,
+        path: &str,
+        framed: Bytes,
+        deadline: Option<Duration>,
+    ) -> Result<(Option<Message>, Status), RequestError> {
+        let messages = stream::iter([Ok(Frame::data(framed))]).boxed();
+        let (mut metadata, mut response) = self.send(path, messages, deadline).await?;
+        let mut only = None;
+        loop {
+            match response.next().await? {
+                Item::Message(message) if only.is_none() => only = Some(message),
+                Item::Message(_) => {
+                    return Err(RequestError::Schema(
+                        "the node has sent several messages, but the schema of the method has only one; declare its result as a `stream`".to_owned(),
+                    ));
+                }
+                Item::End(mut status) => {
+                    for (name, value) in &status.metadata {
+                        metadata.append(name, value.clone());
+                    }
+                    status.metadata = metadata;
+                    return Ok((only, status));
+                }
+            }
         }
     }
 
-    fn request<T>(&self, message: T) -> Request<T> {
-        let mut request = Request::new(message);
-        request.metadata_mut().clone_from(&self.metadata);
-        request
+    /// Sends `messages`, and returns when the node has sent its initial metadata.
+    pub(crate) async fn streaming(
+        &self,
+        path: &str,
+        messages: BoxStream<'static, Vec<u8>>,
+    ) -> Result<(HeaderMap, Response), RequestError> {
+        let messages = messages.map(|it| Ok(Frame::data(frame(&it).into())));
+        self.send(path, messages.boxed(), None).await
+    }
+
+    async fn send(
+        &self,
+        path: &str,
+        messages: BoxStream<'static, Result<Frame<Bytes>, Infallible>>,
+        deadline: Option<Duration>,
+    ) -> Result<(HeaderMap, Response), RequestError> {
+        let uri = Uri::builder()
+            .scheme(self.envelope.scheme.clone())
+            .authority(self.envelope.authority.clone())
+            .path_and_query(path)
+            .build();
+        let mut request = Request::new(StreamBody::new(messages));
+        *request.method_mut() = Method::POST;
+        *request.version_mut() = Version::HTTP_2;
+        *request.uri_mut() = uri.map_err(|_| RequestError::InvalidPath(path.to_owned()))?;
+        let metadata = request.headers_mut();
+        metadata.clone_from(&self.envelope.metadata);
+        if let Some(deadline) = deadline {
+            metadata
+                .entry("grpc-timeout")
+                .or_insert_with(|| timeout_header(deadline));
+        }
+        let sent = self.sender.clone().send_request(request);
+        Response::new(sent.await.map_err(broken)?)
     }
 }
 
-/// A status that stands for an error of the connection.
-#[derive(Debug)]
-struct Broken(Status);
-
-impl fmt::Display for Broken {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the call has broken off")
-    }
-}
-
-impl Error for Broken {
-    fn source(&self) -> Option<&(dyn Error + 'static)> {
-        self.0.source()
-    }
-}
-
-impl GrpcService<Body> for Connection {
-    type ResponseBody = Body;
-    type Error = hyper::Error;
-    type Future = BoxFuture<'static, hyper::Result<hyper::Response<Body>>>;
-
-    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<hyper::Result<()>> {
-        self.sender.poll_ready(context)
-    }
-
-    fn call(&mut self, request: hyper::Request<Body>) -> Self::Future {
-        let response = self.sender.send_request(request);
-        let has_status = Arc::clone(&self.has_status);
-        let look = move |headers: &HeaderMap| {
-            has_status.fetch_or(headers.contains_key(Status::GRPC_STATUS), Ordering::Relaxed);
-        };
-        Box::pin(async move {
-            let response = response.await?;
-            look(response.headers());
-            Ok(response.map(|body| {
-                Body::new(body.map_frame(move |frame| {
-                    frame.trailers_ref().inspect(|it| look(it));
-                    frame
-                }))
-            }))
+impl Envelope {
+    fn new(target: Target<'_>) -> Result<Self, RequestError> {
+        let url = target.request.url();
+        let mut metadata = target.request.headers().clone();
+        let host = metadata.remove(HOST);
+        let address = &url[Position::BeforeHost..Position::AfterPort];
+        let host = host
+            .as_ref()
+            .map_or(address.as_bytes(), HeaderValue::as_bytes);
+        let authority = Authority::try_from(host).map_err(|error| {
+            let host = String::from_utf8_lossy(host);
+            RequestError::Schema(format!(
+                "cannot use {host:?} as the authority of a call ({error}); write `Host` as NAME or NAME:PORT"
+            ))
+        })?;
+        metadata.remove(CONTENT_LENGTH);
+        metadata.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+        metadata.insert(TE, HeaderValue::from_static("trailers"));
+        metadata
+            .entry("grpc-accept-encoding")
+            .or_insert(HeaderValue::from_static(ENCODINGS));
+        let is_secure = url.scheme() == "https";
+        Ok(Self {
+            scheme: if is_secure {
+                Scheme::HTTPS
+            } else {
+                Scheme::HTTP
+            },
+            authority,
+            metadata,
         })
     }
 }
 
-impl Codec for Raw {
-    type Encode = Bytes;
-    type Decode = Bytes;
-    type Encoder = Self;
-    type Decoder = Self;
-
-    fn encoder(&mut self) -> Self {
-        Self
-    }
-
-    fn decoder(&mut self) -> Self {
-        Self
-    }
+/// `message` after its prefix, which says that it is not compressed, and how long it is.
+pub(crate) fn frame(message: &[u8]) -> Vec<u8> {
+    let length = u32::try_from(message.len()).expect("no request has 4 GiB");
+    [&[0][..], &length.to_be_bytes(), message].concat()
 }
 
-impl Encoder for Raw {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn encode(&mut self, message: Bytes, buffer: &mut EncodeBuf<'_>) -> Result<(), Status> {
-        buffer.put(message);
-        Ok(())
-    }
-
-    fn buffer_settings(&self) -> BufferSettings {
-        BufferSettings::new(BUFFER_BYTES, BUFFER_BYTES)
-    }
-}
-
-impl Decoder for Raw {
-    type Item = Bytes;
-    type Error = Status;
-
-    fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
-        Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
-    }
-
-    fn buffer_settings(&self) -> BufferSettings {
-        BufferSettings::new(BUFFER_BYTES, BUFFER_BYTES)
-    }
+fn timeout_header(deadline: Duration) -> HeaderValue {
+    let text = match deadline.as_millis() {
+        millis @ ..=TIMEOUT_AMOUNT_MAX => format!("{millis}m"),
+        millis => format!("{}S", millis.div_ceil(1_000).min(TIMEOUT_AMOUNT_MAX)),
+    };
+    text.try_into().expect("it is ASCII")
 }
 
 fn key_of(target: Target<'_>) -> &str {
     &target.request.url()[..Position::AfterPort]
-}
-
-fn metadata_of(target: Target<'_>) -> MetadataMap {
-    let mut headers = target.request.headers().clone();
-    headers.remove(CONTENT_LENGTH);
-    headers.remove(HOST);
-    MetadataMap::from_headers(headers)
 }
 
 async fn connect(target: Target<'_>) -> Result<SendRequest<Body>, Failure> {
@@ -282,7 +235,11 @@ async fn connect(target: Target<'_>) -> Result<SendRequest<Body>, Failure> {
 async fn handshake(
     socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
 ) -> Result<SendRequest<Body>, Failure> {
-    let (sender, driver) = http2::handshake(TokioExecutor::new(), TokioIo::new(socket)).await?;
+    let (sender, driver) = http2::Builder::new(TokioExecutor::new())
+        .max_header_list_size(HEADER_LIST_BYTES_MAX)
+        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+        .handshake(TokioIo::new(socket))
+        .await?;
     // It ends when the last sender is dropped.
     tokio::spawn(driver);
     Ok(sender)

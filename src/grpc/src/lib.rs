@@ -3,9 +3,15 @@
 //! A program that links this crate has it. [`trellis_requests::grpc`] has its interface.
 
 mod channel;
+mod editions;
+mod json;
 mod method;
+mod pool;
 mod protos;
 mod reflection;
+mod response;
+mod sources;
+mod types;
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -20,7 +26,7 @@ struct Client;
 
 impl grpc::Client for Client {
     fn compile(&self, paths: &[PathBuf]) -> Result<Arc<dyn Schema>, String> {
-        Ok(Arc::new(protos::compile(paths)?))
+        Ok(Arc::new(protos::Protos(sources::compile(paths)?)))
     }
 
     fn reflect<'a>(

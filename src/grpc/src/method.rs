@@ -1,125 +1,156 @@
 //! Calls of one method, with JSON in and out.
 
-use std::{collections::BTreeSet, future::ready, sync::Arc};
+use std::{sync::Arc, time::Duration};
 
-use bytes::Bytes;
+use base64::{Engine as _, prelude::BASE64_STANDARD_NO_PAD};
 use futures::{
     FutureExt as _, StreamExt as _,
     future::BoxFuture,
     stream::{self, BoxStream},
 };
-use parking_lot::Mutex;
-use prost::Message;
-use prost_reflect::{
-    DescriptorPool, DynamicMessage, MethodDescriptor, ReflectMessage as _, SerializeOptions, Value,
-    prost_types::Any,
-};
-use tonic::{Code, Status, Streaming, metadata::MetadataMap};
+use prost_reflect::{DescriptorPool, MethodDescriptor};
+use serde_json::{Value, json};
 use trellis_requests::{
-    Received, RequestError,
-    grpc::{Method, Part, STATUSES, Target},
+    Received, RequestError, Undecoded,
+    grpc::{Method, Part, Target},
 };
 
-use crate::{channel::Channel, reflection::with_symbol};
+use crate::{
+    channel::{Channel, frame},
+    json::{self, Decoded},
+    response::{Item, Message, Response, STATUS_MESSAGE, Status},
+    types::Types,
+};
+
+/// The header with the details of an error, as a `google.rpc.Status` in Base64.
+const STATUS_DETAILS: &str = "grpc-status-details-bin";
 
 pub(crate) struct Described {
     descriptor: MethodDescriptor,
-    /// Grows by the types that responses have had in a field of the type `Any`.
-    pool: Mutex<DescriptorPool>,
-}
-
-/// The part of `google.rpc.Status` that a status itself lacks.
-#[derive(Message)]
-struct Details {
-    #[prost(message, repeated, tag = 3)]
-    all: Vec<Any>,
+    types: Types,
 }
 
 impl Described {
     pub(crate) fn new(descriptor: MethodDescriptor) -> Self {
         Self {
-            pool: Mutex::new(descriptor.parent_pool().clone()),
+            types: Types::new(descriptor.parent_pool()),
             descriptor,
         }
     }
 
-    /// The JSON of a message of the type `name`. The node is asked for the types that the schema lacks.
-    async fn json(&self, name: &str, bytes: Bytes, channel: &Channel) -> Result<String, String> {
-        let mut asked = BTreeSet::new();
-        loop {
-            let pool = self.pool.lock().clone();
-            let unknown = match pool.get_message_by_name(name) {
-                None => name.to_owned(),
-                Some(descriptor) => {
-                    let message = DynamicMessage::decode(descriptor, bytes.clone());
-                    let message = message.map_err(|error| format!("it is no {name}: {error}"))?;
-                    match json_of(&message) {
-                        Ok(json) => return Ok(json),
-                        Err(error) => unknown_type(&message).ok_or_else(|| error.to_string())?,
-                    }
-                }
-            };
-            let is_new = asked.insert(unknown.clone());
-            match Box::pin(with_symbol(&mut channel.second(), pool, &unknown)).await {
-                Ok(larger) if is_new => *self.pool.lock() = larger,
-                _ => {
-                    return Err(format!(
-                        "it has a value of the unknown type {unknown}; add its file to `protos`"
-                    ));
-                }
-            }
-        }
+    /// Decodes a message of the type `name`.
+    async fn decode(
+        &self,
+        name: &str,
+        bytes: &[u8],
+        channel: &mut Channel,
+    ) -> Result<Decoded, String> {
+        let attempt = |pool: &DescriptorPool| json::decode(pool, name, bytes);
+        // If the node cannot describe a type, the result already reports that type as unknown.
+        let (result, _) = self.types.convert(channel, attempt).await;
+        result
     }
 
-    async fn output(&self, bytes: Bytes, channel: &Channel) -> Result<String, RequestError> {
+    async fn output(&self, message: Message, channel: &mut Channel) -> Result<Decoded, String> {
         let output = self.descriptor.output();
-        let json = self.json(output.full_name(), bytes, channel).await;
-        json.map_err(|problem| RequestError::Unreadable { status: 0, problem })
+        self.decode(output.full_name(), &message?, channel).await
     }
 
-    /// The answer for a call that has ended with `status`, and without a message.
-    async fn ending(&self, status: Status, channel: &Channel) -> Received {
-        let mut details = Vec::new();
-        for detail in Details::decode(status.details()).unwrap_or_default().all {
-            let name = type_name(&detail);
-            let json = self.json(name, detail.value.clone().into(), channel).await;
-            let fields = json.ok().and_then(|it| serde_json::from_str(&it).ok());
-            let mut fields: serde_json::Map<_, _> = fields.unwrap_or_default();
-            fields.insert("@type".to_owned(), detail.type_url.into());
-            details.push(fields);
-        }
-        let name = STATUSES[status.code() as usize];
-        let mut body = serde_json::json!({ "code": name, "message": status.message() });
-        if !details.is_empty() {
-            body["details"] = details.into();
-        }
-        let metadata = status.metadata().clone().into_headers();
-        Received::of_grpc(status.code().into(), metadata, body.to_string())
-    }
+    /// The response for a call that has ended with `status`, and without a message.
+    async fn ending(&self, mut status: Status, channel: &mut Channel) -> Received {
+        let mut undecoded = Vec::new();
+        let message = String::from_utf8(status.message()).unwrap_or_else(|error| {
+            undecoded.push(Undecoded::value(
+                "/message",
+                "the message of the status is not valid UTF-8",
+            ));
+            error.into_utf8_lossy()
+        });
+        let mut body = json!({ "code": status.name(), "message": message });
 
-    /// The next part of a response.
-    async fn next(&self, messages: &mut Streaming<Bytes>, channel: &Channel) -> Part {
-        let result = match messages.message().await {
-            Ok(Some(bytes)) => {
-                let json = self.output(bytes, channel).await;
-                return json.map_or_else(
-                    |error| Part::End(Err(error)),
-                    |json| Part::Message(json, Vec::new()),
-                );
+        if let Some(encoded) = status.metadata.get(STATUS_DETAILS) {
+            match self.details(encoded.as_bytes(), channel).await {
+                Ok((mut detailed, parts)) => {
+                    if detailed["details"]
+                        .as_array()
+                        .is_some_and(|it| !it.is_empty())
+                    {
+                        body["details"] = detailed["details"].take();
+                    }
+                    // The details repeat the message, but a node may shorten or replace one copy.
+                    if detailed["message"]
+                        .as_str()
+                        .is_some_and(|it| !it.is_empty() && it != message)
+                    {
+                        body["detailedMessage"] = detailed["message"].take();
+                    }
+                    undecoded.extend(parts);
+                }
+                Err(problem) => undecoded.push(Undecoded::value(
+                    "/details",
+                    format!("cannot decode the node's `{STATUS_DETAILS}`: {problem}"),
+                )),
             }
-            ended => ended.map(drop),
-        };
-        self.end(result, channel).await
+        }
+        // After a success, steps read the messages instead of this body, so the trailers stay whole.
+        if status.code != 0 {
+            status.metadata.remove(STATUS_MESSAGE);
+            status.metadata.remove(STATUS_DETAILS);
+        }
+        let mut received = Received::of_grpc(status.code, status.metadata, body.to_string());
+        received.undecoded = undecoded;
+        received
     }
 
-    async fn end(&self, result: Result<(), Status>, channel: &Channel) -> Part {
-        Part::End(match channel.answered(result) {
-            Ok(result) => {
-                let status = result.err().unwrap_or_else(|| Status::new(Code::Ok, ""));
-                Ok(self.ending(status, channel).await.into())
+    async fn details(
+        &self,
+        encoded: &[u8],
+        channel: &mut Channel,
+    ) -> Result<(Value, Vec<Undecoded>), String> {
+        // The padding of binary metadata is optional.
+        let unpadded = encoded.trim_suffix(b"=").trim_suffix(b"=");
+        let bytes = BASE64_STANDARD_NO_PAD
+            .decode(unpadded)
+            .map_err(|error| format!("it is not Base64 ({error})"))?;
+        let decoded = self.decode("google.rpc.Status", &bytes, channel).await?;
+        let status = serde_json::from_str(&decoded.json).map_err(|error| error.to_string())?;
+        Ok((status, decoded.undecoded))
+    }
+
+    /// The response of a call that should have one message.
+    async fn unary_response(
+        &self,
+        message: Option<Message>,
+        status: Status,
+        channel: &mut Channel,
+    ) -> Result<Received, RequestError> {
+        if status.code != 0 {
+            let mut received = Box::pin(self.ending(status, channel)).await;
+            if message.is_some() {
+                received.undecoded.push(Undecoded::value("/response", "the node has sent a message before its error; to read that message, declare the result of the method as a `stream` in `protos`"));
             }
-            Err(error) => Err(error),
-        })
+            return Ok(received);
+        }
+        let message = message.unwrap_or_else(|| Err("it has no message".to_owned()));
+        let decoded = self
+            .output(message, channel)
+            .await
+            .map_err(|problem| RequestError::Unreadable { status: 0, problem })?;
+        let mut received = Received::of_grpc(0, status.metadata, decoded.json);
+        received.undecoded = decoded.undecoded;
+        Ok(received)
+    }
+
+    /// The next part of the response of a streaming call.
+    async fn next(&self, response: &mut Response, channel: &mut Channel) -> Part {
+        match response.next().await {
+            Ok(Item::Message(message)) => match self.output(message, channel).await {
+                Ok(decoded) => Part::Message(decoded.json, decoded.undecoded),
+                Err(reason) => Part::Message("null".to_owned(), vec![Undecoded::value("", reason)]),
+            },
+            Ok(Item::End(status)) => Part::End(Ok(self.ending(status, channel).await.into())),
+            Err(error) => Part::End(Err(error)),
+        }
     }
 }
 
@@ -132,46 +163,46 @@ impl Method for Described {
         self.descriptor.is_server_streaming()
     }
 
-    fn encode(&self, json: &str) -> Result<Vec<u8>, RequestError> {
-        let input = self.descriptor.input();
-        let mut text = serde_json::Deserializer::from_str(json);
-        let message = DynamicMessage::deserialize(input.clone(), &mut text);
-        match message.and_then(|it| text.end().map(|()| it)) {
-            Ok(message) => Ok(message.encode_to_vec()),
-            Err(error) => {
-                let fields = input.fields().map(|it| it.json_name().to_owned());
-                Err(RequestError::Schema(format!(
-                    "the message is no {} ({error}); its fields: {}",
-                    input.full_name(),
-                    readable::joined(fields, ", ")
-                )))
+    fn encode<'a>(
+        &'a self,
+        target: Target<'a>,
+        json: &'a str,
+    ) -> BoxFuture<'a, Result<Vec<u8>, RequestError>> {
+        Box::pin(async move {
+            let input = self.descriptor.input();
+            let attempt = |pool: &DescriptorPool| json::encode(pool, input.full_name(), json);
+            // Most messages need no connection.
+            let first = attempt(&self.types.known());
+            if first.missing.is_empty() {
+                return first.result.map_err(RequestError::Schema);
             }
-        }
+            let mut channel = Box::pin(Channel::open(target)).await?;
+            let (result, failure) = self.types.convert(&mut channel, attempt).await;
+            result.map_err(|problem| match failure {
+                None | Some(RequestError::Schema(_)) => RequestError::Schema(problem),
+                // The node may well know the type, so the message is not shown to be wrong.
+                Some(failure) => failure,
+            })
+        })
     }
 
     fn call<'a>(
         &'a self,
         target: Target<'a>,
         message: Vec<u8>,
+        deadline: Duration,
     ) -> BoxFuture<'a, Result<Received, RequestError>> {
         Box::pin(async move {
             let path = target.request.url().path();
-            let (channel, result) = loop {
-                let mut channel = Channel::take(target).await?;
-                let message = target.connections.departing(message.clone());
-                match channel.unary(path, message).await {
+            let (mut channel, (message, status)) = loop {
+                let channel = Channel::take(target).await?;
+                let framed = target.connections.departing(frame(&message));
+                match channel.unary(path, framed, Some(deadline)).await {
                     Err(error) if channel.was_turned_away(&error) => {}
                     result => break (channel, result?),
                 }
             };
-            let received = match result {
-                Ok(response) => {
-                    let (metadata, bytes, _) = response.into_parts();
-                    let json = self.output(bytes, &channel).await?;
-                    Received::of_grpc(0, metadata.into_headers(), json)
-                }
-                Err(status) => Box::pin(self.ending(status, &channel)).await,
-            };
+            let received = self.unary_response(message, status, &mut channel).await?;
             channel.keep(target);
             Ok(received)
         })
@@ -183,15 +214,17 @@ impl Method for Described {
         input: BoxStream<'static, Vec<u8>>,
     ) -> BoxFuture<'a, Result<BoxStream<'static, Part>, RequestError>> {
         Box::pin(async move {
-            let mut channel = Channel::open(target).await?;
+            let channel = Channel::open(target).await?;
             let path = target.request.url().path().to_owned();
             let parts = async move {
-                match channel.streaming(&path, input.map(Bytes::from)).await {
-                    Ok(response) => {
-                        let (metadata, messages, _) = response.into_parts();
-                        parts_of(self, metadata, messages, channel)
+                match channel.streaming(&path, input).await {
+                    Ok((metadata, response)) => {
+                        let head = (!response.has_only_trailers()).then_some(Part::Head(metadata));
+                        stream::iter(head)
+                            .chain(parts_of(self, response, channel))
+                            .boxed()
                     }
-                    Err(status) => stream::iter([self.end(Err(status), &channel).await]).boxed(),
+                    Err(error) => stream::iter([Part::End(Err(error))]).boxed(),
                 }
             };
             Ok(parts.flatten_stream().boxed())
@@ -199,57 +232,17 @@ impl Method for Described {
     }
 }
 
+/// The messages and the end of `response`.
 fn parts_of(
     method: Arc<Described>,
-    metadata: MetadataMap,
-    messages: Streaming<Bytes>,
+    response: Response,
     channel: Box<Channel>,
 ) -> BoxStream<'static, Part> {
-    let rest = stream::unfold(Some((method, messages, channel)), |open| async {
-        let (method, mut messages, channel) = open?;
-        let part = method.next(&mut messages, &channel).await;
-        let open = matches!(part, Part::Message(..)).then_some((method, messages, channel));
+    let parts = stream::unfold(Some((method, response, channel)), |open| async {
+        let (method, mut response, mut channel) = open?;
+        let part = method.next(&mut response, &mut channel).await;
+        let open = matches!(part, Part::Message(..)).then_some((method, response, channel));
         Some((part, open))
     });
-    let head = Part::Head(metadata.into_headers());
-    stream::once(ready(head)).chain(rest).boxed()
-}
-
-/// The standard mapping, but with the fields that have their default, so that a condition can find a 0.
-///
-/// Large integers stay numbers, since jq takes any string for greater than any number.
-fn json_of(message: &DynamicMessage) -> serde_json::Result<String> {
-    let options = SerializeOptions::new()
-        .skip_default_fields(false)
-        .stringify_64_bit_integers(false);
-    let mut text = serde_json::Serializer::new(Vec::new());
-    message.serialize_with_options(&mut text, &options)?;
-    Ok(String::from_utf8(text.into_inner()).expect("JSON is UTF-8"))
-}
-
-fn type_name(any: &Any) -> &str {
-    any.type_url.rsplit('/').next().unwrap_or_default()
-}
-
-/// A type in a field of the type `Any` that the schema of `message` lacks.
-fn unknown_type(message: &DynamicMessage) -> Option<String> {
-    let descriptor = message.descriptor();
-    if descriptor.full_name() != "google.protobuf.Any" {
-        return message.fields().find_map(|(_, it)| unknown_type_in(it));
-    }
-    let any: Any = message.transcode_to().ok()?;
-    let name = type_name(&any);
-    match descriptor.parent_pool().get_message_by_name(name) {
-        Some(inner) => unknown_type(&DynamicMessage::decode(inner, &*any.value).ok()?),
-        None => Some(name.to_owned()),
-    }
-}
-
-fn unknown_type_in(value: &Value) -> Option<String> {
-    match value {
-        Value::Message(message) => unknown_type(message),
-        Value::List(items) => items.iter().find_map(unknown_type_in),
-        Value::Map(entries) => entries.values().find_map(unknown_type_in),
-        _ => None,
-    }
+    parts.boxed()
 }

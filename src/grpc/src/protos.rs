@@ -1,18 +1,14 @@
-//! Schemas from `.proto` files.
+//! A schema, and the search for a method in it.
 
-use std::{
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use prost_reflect::{DescriptorPool, MethodDescriptor};
-use protox::{Compiler, file::File};
+use protox::file::File;
 use trellis_requests::{
     RequestError,
     grpc::{Method, Schema},
 };
 use trellis_settings::suggest;
-use walkdir::WalkDir;
 
 use crate::method::Described;
 
@@ -31,25 +27,6 @@ message HealthCheckResponse {
 
 #[derive(Debug)]
 pub(crate) struct Protos(pub(crate) DescriptorPool);
-
-/// Imports are relative to the folders among `paths`, and else to the folder of a file.
-pub(crate) fn compile(paths: &[PathBuf]) -> Result<Protos, String> {
-    let (folders, files): (Vec<&Path>, Vec<&Path>) =
-        paths.iter().map(|it| &**it).partition(|it| it.is_dir());
-    let parents = files.iter().filter_map(|it| it.parent());
-    let mut compiler = Compiler::new(folders.into_iter().chain(parents)).map_err(located)?;
-    for entry in paths
-        .iter()
-        .flat_map(|it| WalkDir::new(it).follow_links(true))
-    {
-        let entry = entry.map_err(|error| error.to_string())?;
-        let is_named = entry.depth() == 0 && !entry.file_type().is_dir();
-        if is_named || entry.path().extension().is_some_and(|it| it == "proto") {
-            compiler.open_file(entry.path()).map_err(located)?;
-        }
-    }
-    Ok(Protos(compiler.descriptor_pool()))
-}
 
 pub(crate) fn health() -> Protos {
     let file = File::from_source("health.proto", HEALTH).expect("it is valid");
@@ -94,9 +71,4 @@ impl Schema for Protos {
         let descriptor = self.descriptor(path)?;
         Ok(descriptor.map(|it| Arc::new(Described::new(it)) as _))
     }
-}
-
-/// Only the form for debugging has the file and the line.
-fn located(error: protox::Error) -> String {
-    format!("{error:?}")
 }

@@ -1,18 +1,19 @@
 //! Schemas that a node reports through the standard reflection service.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, fmt::Display, sync::Arc};
 
 use prost::Message;
-use prost_reflect::{DescriptorPool, prost_types::FileDescriptorProto};
-use tonic::Code;
+use prost_reflect::DescriptorPool;
 use trellis_requests::{
     RequestError,
-    grpc::{Method, STATUSES, Schema as _, Target},
+    grpc::{Method, NOT_FOUND, Schema as _, Target},
 };
 use trellis_settings::suggest;
 
 use crate::{
-    channel::Channel,
+    channel::{Channel, frame},
+    editions,
+    pool::add_files,
     protos::{Protos, health, names_in},
 };
 
@@ -21,6 +22,7 @@ const PATHS: [&str; 2] = [
     "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
     "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
 ];
+const UNIMPLEMENTED: i32 = 12;
 const ADVICE: &str = "name its .proto files with `protos` in the application file";
 
 #[derive(Clone, Message)]
@@ -44,8 +46,9 @@ struct Reply {
 
 #[derive(Message)]
 struct Files {
-    #[prost(message, repeated, tag = 1)]
-    all: Vec<FileDescriptorProto>,
+    /// Encoded, because `FileDescriptorProto` has no fields for the features of editions.
+    #[prost(bytes = "vec", repeated, tag = 1)]
+    all: Vec<Vec<u8>>,
 }
 
 #[derive(Message)]
@@ -69,8 +72,8 @@ pub(crate) async fn method(target: Target<'_>) -> Result<Arc<dyn Method>, Reques
     {
         return Ok(method);
     }
-    let mut channel = Channel::open(target).await?;
-    let pool = with_symbol(&mut channel, DescriptorPool::global(), service).await?;
+    let channel = Channel::open(target).await?;
+    let pool = with_symbol(&channel, DescriptorPool::global(), service).await?;
     if let Some(method) = Protos(pool).method(path)? {
         return Ok(method);
     }
@@ -78,7 +81,7 @@ pub(crate) async fn method(target: Target<'_>) -> Result<Arc<dyn Method>, Reques
         services: Some("*".to_owned()),
         ..Question::default()
     };
-    let known = ask(&mut channel, question).await?.services;
+    let known = ask(&channel, question).await?.services;
     let known = known.unwrap_or_default().all;
     let help = suggest(service, known.iter().map(|it| &*it.name));
     Err(RequestError::Schema(format!(
@@ -88,7 +91,7 @@ pub(crate) async fn method(target: Target<'_>) -> Result<Arc<dyn Method>, Reques
 
 /// `pool` with the file of `symbol` and its imports, as far as the node has them.
 pub(crate) async fn with_symbol(
-    channel: &mut Channel,
+    channel: &Channel,
     mut pool: DescriptorPool,
     symbol: &str,
 ) -> Result<DescriptorPool, RequestError> {
@@ -100,9 +103,12 @@ pub(crate) async fn with_symbol(
         ..Question::default()
     });
     while let Some(question) = next {
-        let found = ask(channel, question).await?.files.unwrap_or_default().all;
-        let is_new = |file: &FileDescriptorProto| known.insert(file.name().to_owned());
-        files.extend(found.into_iter().filter(is_new));
+        for encoded in ask(channel, question).await?.files.unwrap_or_default().all {
+            let file = editions::decode(&encoded).map_err(unusable)?;
+            if known.insert(file.name().to_owned()) {
+                files.push(file);
+            }
+        }
         let mut imports = files.iter().flat_map(|it| &it.dependency);
         let missing = imports.find(|it| !known.contains(*it) && asked.insert((*it).clone()));
         next = missing.map(|name| Question {
@@ -110,28 +116,26 @@ pub(crate) async fn with_symbol(
             ..Question::default()
         });
     }
-    // Many servers lack the files that only declare options, which no message needs.
-    for file in files
-        .iter_mut()
-        .filter(|it| it.public_dependency.is_empty())
-    {
-        file.dependency.retain(|it| known.contains(it));
-    }
-    pool.add_file_descriptor_protos(files).map_err(unusable)?;
+    add_files(&mut pool, files).map_err(unusable)?;
     Ok(pool)
 }
 
-async fn ask(channel: &mut Channel, question: Question) -> Result<Reply, RequestError> {
+async fn ask(channel: &Channel, question: Question) -> Result<Reply, RequestError> {
     for path in PATHS {
-        match channel.unary(path, question.encode_to_vec().into()).await? {
-            Ok(response) => return Reply::decode(response.into_inner()).map_err(unusable),
-            Err(status) if status.code() == Code::Unimplemented => {}
-            Err(status) if status.code() == Code::NotFound => return Ok(Reply::default()),
-            Err(status) => {
+        let question = frame(&question.encode_to_vec()).into();
+        let (reply, status) = channel.unary(path, question, None).await?;
+        match status.code {
+            0 => {
+                let reply = reply.transpose().map_err(unusable)?;
+                return Reply::decode(reply.unwrap_or_default()).map_err(unusable);
+            }
+            UNIMPLEMENTED => {}
+            NOT_FOUND => return Ok(Reply::default()),
+            _ => {
                 return Err(RequestError::Unknown(format!(
                     "the node has refused to describe its services, with {}: {}; {ADVICE}",
-                    STATUSES[status.code() as usize],
-                    readable::text(status.message())
+                    status.name(),
+                    readable::text(&String::from_utf8_lossy(&status.message()))
                 )));
             }
         }
@@ -141,7 +145,7 @@ async fn ask(channel: &mut Channel, question: Question) -> Result<Reply, Request
     )))
 }
 
-fn unusable(error: impl std::error::Error) -> RequestError {
+fn unusable(error: impl Display) -> RequestError {
     RequestError::Schema(format!(
         "cannot use the schema that the node reports ({error}); {ADVICE}"
     ))

@@ -371,7 +371,7 @@ impl NodeClient {
         // Boxed, because the futures are large: callers would copy them, and the compiler would check them again for each.
         let answer: BoxFuture<_> = match rendered {
             Rendered::Http(http) => match request.kind {
-                RequestKind::Grpc { .. } => Box::pin(self.call_method(http, route)),
+                RequestKind::Grpc { .. } => Box::pin(self.call_method(http, route, within)),
                 RequestKind::WebSocket { .. } => {
                     let replied: BoxFuture<_> =
                         Box::pin(self.exchange_message(request, http, route, within));

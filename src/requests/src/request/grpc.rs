@@ -6,6 +6,7 @@ use std::{
     fmt::Debug,
     path::PathBuf,
     sync::{Arc, OnceLock},
+    time::Duration,
 };
 
 use futures::{future::BoxFuture, stream::BoxStream};
@@ -73,14 +74,22 @@ pub trait Method: Send + Sync {
     /// Whether a call can get several.
     fn gives_stream(&self) -> bool;
 
-    /// The message that `json` stands for.
-    fn encode(&self, json: &str) -> Result<Vec<u8>, RequestError>;
+    /// The message that `json` stands for. If an `Any` has a type that the schema is missing, the
+    /// node of `target` is asked for that type.
+    fn encode<'a>(
+        &'a self,
+        target: Target<'a>,
+        json: &'a str,
+    ) -> BoxFuture<'a, Result<Vec<u8>, RequestError>>;
 
     /// Sends one `message`, and reads one. A status that the node has sent is an answer.
+    ///
+    /// The node is told that it has the time `deadline`, unless `target` sets `grpc-timeout`.
     fn call<'a>(
         &'a self,
         target: Target<'a>,
         message: Vec<u8>,
+        deadline: Duration,
     ) -> BoxFuture<'a, Result<Received, RequestError>>;
 
     /// Connects. The result sends the messages of `input` while it is read.
@@ -108,7 +117,7 @@ pub enum Part {
     Head(HeaderMap),
     /// A message as JSON, and the parts of that message which could not be decoded.
     Message(String, Vec<Undecoded>),
-    /// The status, which is the last part.
+    /// The status, with the trailers as its headers. This is the last part.
     End(Result<Box<Received>, RequestError>),
 }
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use node_http::Connections;
 use parking_lot::Mutex;
-use trellis_clock::timeout;
+use trellis_clock::{Instant, timeout};
 use trellis_domain::KindName;
 use trellis_requests::{
     Received, Request, RequestError, Variables,
@@ -12,6 +12,10 @@ use trellis_requests::{
 };
 
 use super::{NodeClient, Rendered, Route};
+
+/// How much later than the timeout of a request its deadline is. The timeout must expire first, so
+/// that a silent node gives no response, rather than the status `DEADLINE_EXCEEDED`.
+const DEADLINE_MARGIN: Duration = Duration::from_secs(1);
 
 type ByPath = BTreeMap<String, Arc<dyn Method>>;
 
@@ -79,20 +83,31 @@ impl NodeClient {
         }
     }
 
-    /// Sends the body of `http` as the one message of a call.
+    /// Sends the body of `http` as the one message of a call. The caller gives up after `timeout`.
     pub(super) async fn call_method(
         &self,
         http: &reqwest::Request,
         route: Route<'_>,
+        timeout: Duration,
     ) -> Result<Received, RequestError> {
         let method = self.method(http).await?;
         if method.takes_stream() || method.gives_stream() {
             return Err(RequestError::NoStep);
         }
-        let body = http.body().and_then(|it| it.as_bytes());
-        let message = method.encode(&String::from_utf8_lossy(body.unwrap_or(b"{}")))?;
         let own = node_http::needs_new_connection().then(Connections::default);
         let target = self.target(http, own.as_ref().or(route.connections));
-        method.call(target, message).await
+        let body = http.body().and_then(|it| it.as_bytes());
+        let json = String::from_utf8_lossy(body.unwrap_or(b"{}"));
+        let message = method.encode(target, &json).await?;
+
+        let deadline = timeout.saturating_add(DEADLINE_MARGIN);
+        let sent = Instant::now();
+        let received = method.call(target, message, deadline).await?;
+        // On a busy machine, the timeout may not be noticed until the node has reacted to the
+        // deadline. That reaction is not an error of the node.
+        if !received.answer.is_success && sent.elapsed() >= deadline {
+            return Err(RequestError::TimedOut(timeout));
+        }
+        Ok(received)
     }
 }

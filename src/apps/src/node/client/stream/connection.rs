@@ -58,7 +58,7 @@ pub(super) enum Connection {
         _tether: Tether,
     },
     Socket(Box<Socket>),
-    Method(OpenCall),
+    Method(Box<OpenCall>),
     Body(Box<OpenResponse>),
 }
 

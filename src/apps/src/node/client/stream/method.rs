@@ -23,7 +23,7 @@ use super::{
     end::StreamEnd,
     log::{Carrier, Log},
 };
-use crate::node::client::NodeClient;
+use crate::node::client::{NodeClient, exchange::copy};
 
 /// How long the first step waits for a refusal, or for a sign that the node has taken the call. Many servers give none before their first message.
 const HEAD_WITHIN: Duration = Duration::from_millis(500);
@@ -36,6 +36,9 @@ pub(super) struct OpenCall {
 }
 
 struct Sender {
+    /// Encoding a message may have to ask the node for a type.
+    client: NodeClient,
+    http: Box<reqwest::Request>,
     method: Arc<dyn Method>,
     /// `None` once the messages of the call have ended.
     output: Option<mpsc::UnboundedSender<Vec<u8>>>,
@@ -59,6 +62,8 @@ pub(super) async fn open(
     let method = client.method(http).await?;
     let (output, mut unsent) = mpsc::unbounded_channel();
     let mut sender = Sender {
+        client: client.clone(),
+        http: Box::new(copy(http)),
         method: Arc::clone(&method),
         output: Some(output),
         only: None,
@@ -71,7 +76,7 @@ pub(super) async fn open(
         messages = vec![messages.pop().unwrap_or(empty)];
     }
     for message in messages {
-        sender.send(message)?;
+        sender.send(message).await?;
     }
     let gives_stream = method.gives_stream();
     let input = stream::poll_fn(move |context| unsent.poll_recv(context));
@@ -95,7 +100,7 @@ pub(super) async fn open(
         result: None,
     };
     Ok(Opening::open(
-        Connection::Method(OpenCall { sender, receiver }),
+        Connection::Method(Box::new(OpenCall { sender, receiver })),
         log,
         None,
     ))
@@ -109,7 +114,7 @@ impl OpenCall {
     ) -> Result<!, StreamEnd> {
         let write = async {
             while let Some((outgoing, written)) = writes.recv().await {
-                drop(written.send(self.sender.send(outgoing)));
+                drop(written.send(self.sender.send(outgoing).await));
             }
             pending().await
         };
@@ -140,12 +145,16 @@ impl OpenCall {
 }
 
 impl Sender {
-    fn send(&mut self, outgoing: Outgoing) -> Result<(), RequestError> {
+    async fn send(&mut self, outgoing: Outgoing) -> Result<(), RequestError> {
         let Outgoing::Message { content, .. } = outgoing else {
             self.output = None;
             return Ok(());
         };
-        let message = self.method.encode(&String::from_utf8_lossy(&content))?;
+        let json = String::from_utf8_lossy_owned(content);
+        let message = self
+            .method
+            .encode(self.client.target(&self.http, None), &json)
+            .await?;
         match &self.output {
             Some(output) => drop(output.send(message.clone())),
             // A later step may repeat the doc string with which the call has begun.
