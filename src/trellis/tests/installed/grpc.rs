@@ -1,5 +1,9 @@
 //! Requests of the form `grpc SERVICE/METHOD`.
 
+mod calls;
+mod decoding;
+mod schemas;
+mod scripted;
 mod server;
 
 use std::fs;

@@ -18,13 +18,23 @@ use tonic::{Status, body::Body, codegen::Service as _};
 pub(super) const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/installed/grpc");
 
 pub(super) fn start(has_reflection: bool) -> SocketAddr {
+    serve(move |request| respond(request, has_reflection))
+}
+
+/// Starts an HTTP/2 server that runs until the test program ends.
+pub(super) fn serve<F>(
+    respond: impl Fn(Request<Incoming>) -> F + Clone + Send + 'static,
+) -> SocketAddr
+where
+    F: Future<Output = Result<Response<Body>, Infallible>> + Send + 'static,
+{
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     listener.set_nonblocking(true).unwrap();
     let serve = async move {
         let listener = tokio::net::TcpListener::from_std(listener).unwrap();
         while let Ok((socket, _)) = listener.accept().await {
-            let service = service_fn(move |request| respond(request, has_reflection));
+            let service = service_fn(respond.clone());
             let server = http2::Builder::new(TokioExecutor::new());
             tokio::spawn(server.serve_connection(TokioIo::new(socket), service));
         }
