@@ -5,6 +5,7 @@ mod decoding;
 mod schemas;
 mod scripted;
 mod server;
+mod verdicts;
 
 use std::fs;
 
