@@ -1,9 +1,12 @@
 //! References to a part of an answer, and comparisons of JSON values.
 
+mod any_order;
+
 use std::{collections::BTreeMap, fmt, iter::zip, str::FromStr};
 
 use bigdecimal::BigDecimal;
 
+pub use self::any_order::is_same_in_any_order;
 use crate::data::{
     filled::Filled,
     filter::{Code, Filter},
@@ -284,30 +287,6 @@ pub fn is_same(one: &Value, other: &Value) -> bool {
             one.len() == other.len() && one.iter().all(has)
         }
         _ => one == other,
-    }
-}
-
-/// The same, for lists in any order.
-pub fn is_same_in_any_order(one: &Value, other: &Value) -> bool {
-    match (one, other) {
-        (Value::Array(one), Value::Array(other)) => {
-            let mut left: Vec<&Value> = other.iter().collect();
-            let mut take = |value| {
-                let index = left
-                    .iter()
-                    .position(|found| is_same_in_any_order(value, found));
-                index.map(|index| left.swap_remove(index)).is_some()
-            };
-            one.len() == other.len() && one.iter().all(&mut take)
-        }
-        (Value::Object(one), Value::Object(other)) => {
-            let has = |(key, value)| {
-                let found = other.get(key);
-                found.is_some_and(|found| is_same_in_any_order(value, found))
-            };
-            one.len() == other.len() && one.iter().all(has)
-        }
-        _ => is_same(one, other),
     }
 }
 
