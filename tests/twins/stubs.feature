@@ -20,3 +20,10 @@ Feature: Stubs
     Examples:
       | claim                                                   | change       |
       | NODE_1 has received exactly 1 request for POST /charges | NODE_1 hangs |
+
+  # fails with: having /query/mode = live; it has received 1
+  @false
+  Scenario: A request meets the condition of a count
+    Given NODE_1 has received exactly 0 requests for POST /** having /query/mode = live within 100 ms
+    When I send POST /charges/7?mode=live to NODE_1
+    Then NODE_1 has received exactly 0 requests for POST /** having /query/mode = live within 1 second

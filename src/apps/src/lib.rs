@@ -47,6 +47,7 @@ pub use node::{
     replica::{ReplicaState, implied::ImpliedKeys},
     starts::releases_of,
     stub::{
-        CountQuestion, RequestsQuestion, STEP_HEADER, StubClient, StubCount, StubRule, UnmetRule,
+        AssertedAbsence, CountQuestion, RecordPlace, RequestsQuestion, STEP_HEADER, StubClient,
+        StubCount, StubRule, StubSelection, UnmetRule,
     },
 };

@@ -24,6 +24,11 @@ use crate::{
 
 const CONFINED: &str = "this backend keeps a snapshot only for the cluster that took it";
 
+/// The name of a file by which a node keeps its data folder out of the folder of a run.
+///
+/// A stub writes this file, because its data contains the credentials that it has received.
+pub const PRIVATE_DATA_MARKER: &str = ".trellis-private";
+
 /// Creates clusters of owned nodes on one kind of backend.
 #[async_trait]
 pub trait Deployer: Send + Sync + 'static {
@@ -407,7 +412,8 @@ pub trait NodeControl: NodeOperations {
         None
     }
 
-    /// Copies the data folder of a node that has ended to `target`.
+    /// Copies the data folder of a node that has ended to `target`, unless the folder contains
+    /// [`PRIVATE_DATA_MARKER`].
     ///
     /// # Errors
     /// A failed copy, or a backend whose data cannot leave its cluster.

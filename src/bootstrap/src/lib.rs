@@ -57,7 +57,8 @@ pub use cluster_files::{ClusterFileError, ClusterFiles, DescribedCluster};
 pub use cluster_hooks::ClusterHooks;
 pub use compatibility::{Incompatibility, UnknownField};
 pub use deployer::{
-    ClusterRequest, Deployer, NodeControl, Placement, PortAccess, is_disk_full, log_file,
+    ClusterRequest, Deployer, NodeControl, PRIVATE_DATA_MARKER, Placement, PortAccess,
+    is_disk_full, log_file,
 };
 pub use error::BootstrapError;
 pub use faults::{Damage, DiskChange, FaultSupport, FilePattern, Interference};

@@ -23,7 +23,7 @@ pub use request::{
     answer::Answer,
     condition::{Condition, Incomparable},
     cookies::{CookieJar, conceal_cookies, conceal_quoted, cookie_values, cookies_in, quotes},
-    credentials::{conceal_credential, credentials_in, is_authorization},
+    credentials::{ReceivedCredentials, conceal_credential, credentials_in, is_authorization},
     error::RequestError,
     error_filter::{ErrorFilter, is_set},
     grpc,
@@ -39,7 +39,7 @@ pub use request::{
     rpc,
     spelling::Spelling,
     split_filter, streams,
-    stub_request::{StubRequest, form_decoded, form_fields, header_object},
+    stub_request::{ConditionResult, StubRequest, form_decoded, form_fields, header_object},
     undecoded::{self, Undecoded},
     wording,
 };

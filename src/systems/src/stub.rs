@@ -3,10 +3,13 @@
 //! Steps use the paths below `/_stub`, which are not counted as requests.
 
 mod control;
+mod entries;
 mod log;
 mod pattern;
 mod record;
 mod rules;
+mod search;
+mod selector;
 
 use std::{
     convert::Infallible,
@@ -26,12 +29,13 @@ use tokio::{net::TcpListener, sync::watch};
 use trellis_apps::{AppFile, FileApp};
 use trellis_bootstrap::DynError;
 use trellis_clock::sleep;
-use trellis_requests::StubRequest;
+use trellis_requests::ConditionResult;
 use trellis_sessions::ScenarioApp;
 
 use self::{
     record::{Record, RequestId},
-    rules::Rule,
+    rules::{Miss, Rule},
+    search::Counts,
 };
 use crate::node_program;
 
@@ -40,9 +44,13 @@ const ACCEPT_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 type Response = hyper::Response<Full<Bytes>>;
 
-/// The record, for all connections. A count waits for its changes.
+/// The state that all connections share.
 #[derive(Clone)]
-struct Stub(Arc<watch::Sender<Record>>);
+struct Stub {
+    /// A count waits for its changes.
+    record: Arc<watch::Sender<Record>>,
+    counts: Arc<Counts>,
+}
 
 pub(crate) fn bind(file: &FileApp) -> ScenarioApp {
     let mut file = AppFile::clone(file.file());
@@ -62,7 +70,10 @@ pub(crate) fn main() -> ExitCode {
 }
 
 fn run(address: &str, folder: &Path) -> Result<Infallible, DynError> {
-    let stub = Stub(Arc::new(watch::Sender::new(Record::open(folder)?)));
+    let stub = Stub {
+        record: Arc::new(watch::Sender::new(Record::open(folder)?)),
+        counts: Arc::default(),
+    };
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
@@ -102,10 +113,21 @@ impl Stub {
         }
     }
 
+    /// Reads the file of the record, without waking the counts that wait for a change.
+    fn read<T>(&self, read: impl FnOnce(&mut Record) -> T) -> T {
+        let mut result = None;
+        self.record.send_if_modified(|record| {
+            result = Some(read(record));
+            false
+        });
+        result.expect("it was just set")
+    }
+
     /// A stub that cannot keep its record would miscount, so it ends.
     fn change<T>(&self, change: impl FnOnce(&mut Record) -> io::Result<T>) -> T {
         let mut result = None;
-        self.0.send_modify(|record| result = Some(change(record)));
+        self.record
+            .send_modify(|record| result = Some(change(record)));
         result.expect("it was just set").unwrap_or_else(|error| {
             let _ = writeln!(stderr(), "error: cannot keep the record: {error}");
             std::process::exit(1)
@@ -143,21 +165,48 @@ impl Arriving {
         response
     }
 
+    /// Selects the rule for the response, and notes the faults that the request has narrowly missed.
     async fn rule(&self) -> Option<Arc<Rule>> {
-        let candidates = self.stub.0.borrow().rules_for(self.id);
+        let candidates = self.stub.record.borrow().rules_for(self.id);
+        let mut matching = Vec::new();
         for rule in candidates {
-            if let Some(condition) = &rule.condition {
-                let request: Option<StubRequest> = self.stub.change(|it| it.whole(self.id));
-                if !request?.meets(condition).await {
-                    continue;
-                }
+            // After a match that cannot be used up, only the faults that it hides are of interest.
+            let lasting = matching
+                .iter()
+                .find(|it: &&Arc<Rule>| it.written.times.is_none());
+            if lasting.is_some_and(|it| !self.stub.record.borrow().rules().may_hide(it, &rule)) {
+                continue;
             }
-            // Another request may have used it up meanwhile.
-            if !rule.is_used_up() {
-                return Some(rule);
+            let result = self.test(&rule).await?;
+            if result.holds {
+                matching.push(rule);
+            } else if result.misses_threshold {
+                self.stub.change(|it| it.add_miss(&rule, Miss::Threshold));
             }
         }
-        None
+
+        // Other requests may have used up a rule during the tests.
+        let mut usable = matching.into_iter().filter(|it| !it.is_used_up());
+        let winner = usable.next()?;
+        for rule in usable {
+            if self.stub.record.borrow().rules().may_hide(&winner, &rule) {
+                let miss = Miss::HiddenBy(winner.written.selection());
+                self.stub.change(|it| it.add_miss(&rule, miss));
+            }
+        }
+        Some(winner)
+    }
+
+    /// Tests the condition of `rule`. Returns `None` if the stub has forgotten the request.
+    async fn test(&self, rule: &Rule) -> Option<ConditionResult> {
+        let Some(condition) = &rule.selector.condition else {
+            return Some(ConditionResult {
+                holds: true,
+                ..ConditionResult::default()
+            });
+        };
+        let request = self.stub.change(|it| it.whole(self.id))?;
+        Some(request.test(condition).await)
     }
 }
 

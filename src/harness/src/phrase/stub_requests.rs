@@ -1,4 +1,4 @@
-//! The parameter type for the requests that a rule of a stub is for.
+//! The parameter type for the requests that a stub responds to or counts.
 
 use std::str::FromStr;
 
@@ -11,12 +11,12 @@ use crate::parameter;
 
 parameter!(with_effects: StubRequests);
 
-/// The requests to which a stub gives a response.
+/// The requests that a stub responds to, or has received.
 ///
 /// | you write | it means |
 /// | --- | --- |
-/// | `POST /charges` | each such request from now on |
-/// | `the next POST /charges`, `the next 2 POST /charges` | only so many of them |
+/// | `POST /charges` | each such request |
+/// | `the next POST /charges`, `the next 2 POST /charges` | only so many of them; only for `responds to` |
 /// | `POST /rpc having /body/method = eth_call` | those that meet a condition on `/body`, `/query` or `headers` |
 #[derive(Debug, Clone, Parameter)]
 #[param(
@@ -65,7 +65,7 @@ impl Argument for StubRequests {
 
 impl RequestText {
     /// Refuses what is no method with a path.
-    pub fn check_as_pattern(&self) -> Result<(), String> {
+    fn check_as_pattern(&self) -> Result<(), String> {
         let target = self.as_str().split_once(' ').unwrap_or_default().1;
         let is_plain = self.as_str().starts_with(char::is_uppercase) && target.starts_with('/');
         require(

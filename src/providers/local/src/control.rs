@@ -7,7 +7,7 @@ use tracing::warn;
 use trellis_bootstrap::{
     ArtifactFile, ClusterRequest, Damage, DiskChange, DynError, ExitReport, ForeignListener,
     Instance, Interference, LogTail, Loss, NetworkControl, NodeAction, NodeCommand, NodeControl,
-    NodeOperations, Placement, PortSpec, ProviderError, Shutdown, StopReport,
+    NodeOperations, PRIVATE_DATA_MARKER, Placement, PortSpec, ProviderError, Shutdown, StopReport,
     backend::{
         LedgerEntry, NodeLock, PlacedNodes,
         supervision::{self, Supervision},
@@ -511,6 +511,9 @@ impl NodeControl for LocalControl {
         let target = target.to_owned();
         let action = NodeAction::Operate(Operation::SaveData);
         let node = self.nodes.find(action, name)?;
+        if node.data().join(PRIVATE_DATA_MARKER).exists() {
+            return Ok(());
+        }
         // A partial copy would look like lost data, and would leave no room for the reports on a full disk.
         let copy = node
             .blocking(move |node| Ok(replace_folder(&target, |to| copy_folder(&node.data(), to))?));

@@ -1,10 +1,13 @@
-//! The values of the header `Authorization`, which HTTP defines as credentials.
+//! Credentials: the header `Authorization`, and the named parts of a request that a stub received.
+
+mod named;
 
 use std::sync::LazyLock;
 
 use readable::{conceal, conceal_after, is_distinct};
 use regex::Regex;
 
+pub use self::named::ReceivedCredentials;
 use super::{Request, kind::RequestKind};
 
 /// Whether a header with this `name` carries a credential.

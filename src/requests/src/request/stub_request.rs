@@ -2,6 +2,8 @@
 //!
 //! The stub keeps bytes. They become text here, through the reader of responses.
 
+mod having;
+
 use std::{collections::BTreeMap, convert::Infallible};
 
 use futures::{FutureExt as _, stream};
@@ -14,14 +16,9 @@ use reqwest::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{condition::Condition, received::Received};
-use crate::data::{
-    filter::Filter,
-    json,
-    text::{BYTES_MAX, TextForm},
-    value::ValueRef,
-    worker::DONE_WITHIN,
-};
+pub use self::having::ConditionResult;
+use super::received::Received;
+use crate::data::{json, text::BYTES_MAX};
 
 /// A request to a stub.
 pub struct StubRequest {
@@ -55,6 +52,18 @@ pub struct Fields {
     pub is_broken: bool,
     /// Whether it has bytes that are invalid in their encoding.
     pub is_undecoded: bool,
+    format: Option<BodyFormat>,
+}
+
+/// How a body was read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum BodyFormat {
+    Json,
+    /// A form, whose values have no types.
+    Form,
+    Text,
+    /// Damaged JSON, which is kept as text.
+    Broken,
 }
 
 /// Turns bytes into text, and notes whether any were invalid.
@@ -112,58 +121,6 @@ impl StubRequest {
         })
     }
 
-    /// Refuses a condition that no request could meet.
-    pub fn check_condition(condition: &Condition) -> Result<(), String> {
-        let value = &condition.value;
-        let is_known = match value {
-            ValueRef::Watched { watch: None, .. } => {
-                value.filter().is_some()
-                    || ["body", "query", "path"].iter().any(|it| value.reads(it))
-            }
-            ValueRef::Watched { watch, .. } => watch.as_deref() == Some("headers"),
-            ValueRef::Metric { .. } => false,
-        };
-        if is_known {
-            return Ok(());
-        }
-        Err(format!(
-            "a request has no value {value}; write /body/NAME, /query/NAME or headers/NAME"
-        ))
-    }
-
-    /// Whether it is known to meet `condition`, which may be about its body, its query or its headers.
-    pub async fn meets(self, condition: &Condition) -> bool {
-        let fields = self.fields();
-        let ValueRef::Watched { watch, pointer, .. } = &condition.value else {
-            return false;
-        };
-        let is_header = watch.as_deref() == Some("headers");
-        let text = if is_header {
-            json::Value::from(header_object(&fields.headers)).to_string()
-        } else {
-            fields.json_with(&json!({}))
-        };
-        let found = if let Some(code) = condition.value.filter() {
-            let Ok(filter) = Filter::of(code.clone()) else {
-                return false;
-            };
-            let result = filter.apply(&text, TextForm::String, DONE_WITHIN).await;
-            result.ok().and_then(|it| condition.value.find(&it))
-        } else if is_header {
-            let header =
-                header_object(&fields.headers).remove(&pointer.trim_prefix('/').to_lowercase());
-            header.and_then(|it| Some(crate::data::value::untyped(it.as_str()?.to_owned())))
-        } else {
-            let whole = json::parse_json(&text).ok();
-            whole.and_then(|it| condition.value.find(&it))
-        };
-        // Parameters and the fields of a form have no type.
-        condition.test(found.as_ref()).unwrap_or_else(|_| {
-            let typed = found.and_then(|it| json::parse_json(it.as_str()?).ok());
-            typed.is_some_and(|it| condition.holds(Some(&it)))
-        })
-    }
-
     /// Reads it.
     pub fn fields(self) -> Fields {
         let lines = self.header_lines.split(|it| *it == b'\n');
@@ -185,8 +142,10 @@ impl StubRequest {
         });
         let body = plain.map(|plain| decoder.body(headers.get(CONTENT_TYPE), plain));
         let method = &self.method;
+        let format = body.as_ref().ok().map(|(_, format)| *format);
         Fields {
-            is_broken: body.as_ref().is_ok_and(|(_, is_broken)| *is_broken),
+            is_broken: format == Some(BodyFormat::Broken),
+            format,
             body: body
                 .map(|(json, _)| json)
                 .map_err(|why| format!("the body of {method} {path} cannot be read: {why}")),
@@ -215,26 +174,32 @@ impl Decoder {
         received.answer.text
     }
 
-    /// The JSON of a body, and whether that is the text of damaged JSON.
-    fn body(&mut self, content_type: Option<&HeaderValue>, bytes: Vec<u8>) -> (String, bool) {
+    /// The JSON of a body, and how the body was read.
+    fn body(&mut self, content_type: Option<&HeaderValue>, bytes: Vec<u8>) -> (String, BodyFormat) {
         let received = received(content_type, &bytes);
         // Many clients send JSON under the type of a form.
         if json::check_syntax(received.body()).is_ok() {
-            return (self.text(received), false);
+            return (self.text(received), BodyFormat::Json);
         }
         let media_type = content_type.and_then(|it| node_http::media_type(it.to_str().ok()?));
         let fields = media_type.and_then(|it| {
             if it.essence_str() == mime::APPLICATION_WWW_FORM_URLENCODED {
-                return Some(self.form(&bytes, content_type));
+                // Damaged JSON, or lines of JSON, would become the name of a single field.
+                let is_form = !bytes.trim_ascii_start().starts_with(b"{");
+                return is_form.then(|| self.form(&bytes, content_type));
             }
             let boundary = multer::parse_boundary(&it).ok()?;
             self.multipart(bytes, boundary).now_or_never()?.ok()
         });
         if let Some(fields) = fields {
-            return (fields.to_string(), false);
+            return (fields.to_string(), BodyFormat::Form);
         }
-        let is_broken = received.is_broken();
-        (Value::from(self.text(received)).to_string(), is_broken)
+        let format = if received.is_broken() {
+            BodyFormat::Broken
+        } else {
+            BodyFormat::Text
+        };
+        (Value::from(self.text(received)).to_string(), format)
     }
 
     fn form(&mut self, encoded: &[u8], content_type: Option<&HeaderValue>) -> Value {

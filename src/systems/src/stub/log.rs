@@ -1,8 +1,9 @@
 //! The file of a stub: its entries in their order, each a line of JSON that may be followed by bytes.
 
 use std::{
+    collections::VecDeque,
     fs::{File, OpenOptions},
-    io::{self, BufRead as _, BufReader, BufWriter, Write as _},
+    io::{self, BufRead as _, BufReader, BufWriter, Seek as _, SeekFrom, Write as _},
     os::unix::fs::FileExt as _,
     path::Path,
 };
@@ -14,6 +15,13 @@ use serde::{Serialize, de::DeserializeOwned};
 pub(super) struct Span {
     offset: u64,
     pub(super) length: u32,
+}
+
+impl Span {
+    /// The offset of the next entry.
+    pub(super) fn end(self) -> u64 {
+        self.offset + u64::from(self.length)
+    }
 }
 
 pub(super) struct Log {
@@ -74,6 +82,29 @@ impl Log {
 
     pub(super) fn flush(&mut self) -> io::Result<()> {
         self.file.flush()
+    }
+
+    /// Up to `count` entries, of which the first begins at `offset`.
+    pub(super) fn entries<E: DeserializeOwned>(
+        &mut self,
+        mut offset: u64,
+        count: usize,
+    ) -> io::Result<VecDeque<(E, Span)>> {
+        self.flush()?;
+        // The file is open for appending, so this position does not affect writes.
+        let mut reader = BufReader::new(self.file.get_ref());
+        reader.seek(SeekFrom::Start(offset))?;
+        let mut entries = VecDeque::new();
+        while offset < self.length && entries.len() < count {
+            self.line.clear();
+            offset += reader.read_until(b'\n', &mut self.line)? as u64;
+            let (entry, length) = serde_json::from_slice(&self.line)?;
+            let span = Span { offset, length };
+            reader.seek_relative(length.into())?;
+            offset = span.end();
+            entries.push_back((entry, span));
+        }
+        Ok(entries)
     }
 
     /// The bytes of these entries, one after the other.

@@ -1,63 +1,35 @@
 //! What a stub has been told and has received. A file keeps both, so that a kill loses neither.
 //!
-//! Headers and bodies stay in that file, unchanged.
+//! A request is in memory only while it arrives. Afterwards, steps read it from the file, where its
+//! headers and its body are unchanged.
 
-use std::{io, path::Path, sync::Arc};
+use std::{collections::VecDeque, fs, io, path::Path, sync::Arc};
 
 use hyper::{Request, body::Incoming};
-use serde::{Deserialize, Serialize};
-use trellis_apps::{StubRule, UnmetRule};
+use trellis_apps::RecordPlace;
 use trellis_requests::StubRequest;
 
 use super::{
+    entries::{Assembler, BYTES_MAX, Entry, Loss, Received, shown},
     log::{Log, Span},
-    pattern::Pattern,
-    rules::{Rule, Rules},
+    rules::{Miss, Rule, Rules},
 };
 
 /// The number of requests that a failure lists.
 const RECENT_MAX: usize = 10;
-/// Beyond this size of the file, requests are kept without their bodies.
-const BYTES_MAX: u64 = 1 << 30;
+/// The number of entries that are read at once, during which the stub serves no request.
+const BATCH_ENTRIES: usize = 256;
 
 /// The number of a request among all that this process knows, also those that it has forgotten.
 #[derive(Clone, Copy)]
 pub(super) struct RequestId(usize);
 
-/// A change of the record. A request is known by its position.
-#[derive(Serialize, Deserialize)]
-enum Entry {
-    Rule(StubRule, Option<u64>),
-    /// With the method and the target. Its bytes are the headers.
-    Head(String, String),
-    /// Its bytes are a part of the body.
-    Chunk(usize),
-    /// The rest of the body is left out.
-    Loss(usize, Loss),
-    /// The request is complete, and gets the response of the rule at this position.
-    End(usize, Option<usize>),
-    Garbled,
-    /// A scenario has borrowed the stub. Requests count from here.
-    Lent,
-    /// It has ended, and so have its rules.
-    Returned,
-}
-
-/// Why a body is not kept.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-enum Loss {
-    TooLarge,
-    RecordFull,
-    Cut,
-}
-
-struct Received {
-    method: Box<str>,
-    target: Box<str>,
-    headers: Span,
-    body: Result<Vec<Span>, Loss>,
-    body_bytes: usize,
-    is_arriving: bool,
+/// Where the requests of the current scenario begin.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Beginning {
+    /// How often the file has been emptied, which invalidates all places in it.
+    clearings: u64,
+    pub(super) place: RecordPlace,
 }
 
 pub(super) struct Record {
@@ -65,12 +37,14 @@ pub(super) struct Record {
     state: State,
     /// The number of requests before the first of `state`.
     forgotten: usize,
+    clearings: u64,
 }
 
 #[derive(Default)]
 struct State {
     rules: Rules,
-    requests: Vec<Received>,
+    requests: Assembler,
+    recent: VecDeque<String>,
     garbled: u64,
     /// What is older than the scenario that has borrowed the stub.
     older: Option<Older>,
@@ -79,31 +53,33 @@ struct State {
 #[derive(Clone, Copy, Default)]
 struct Older {
     rules: usize,
-    requests: usize,
+    end: RecordPlace,
     garbled: u64,
 }
 
 impl Record {
     pub(super) fn open(folder: &Path) -> io::Result<Self> {
+        // Assertions need the real values, so the credentials in the file cannot be masked.
+        fs::write(folder.join(trellis_bootstrap::PRIVATE_DATA_MARKER), "")?;
         let mut state = State::default();
         let log = Log::open(&folder.join("record"), |entry, span| {
             state.apply(entry, span);
         })?;
-        for request in state.requests.iter_mut().filter(|it| it.is_arriving) {
-            request.lose(Loss::Cut);
-        }
-        Ok(Self {
+        let mut record = Self {
             log,
             state,
             forgotten: 0,
-        })
+            clearings: 0,
+        };
+        while let Some(&number) = record.state.requests.arriving.keys().next() {
+            record.commit(Entry::Loss(number, Loss::Cut))?;
+        }
+        Ok(record)
     }
 
-    pub(super) fn add_rule(&mut self, rule: Rule) -> io::Result<()> {
-        let entry = Entry::Rule(rule.written.clone(), rule.group);
-        self.log.append(&entry, &[])?;
-        self.state.rules.push(rule);
-        self.log.flush()
+    /// Adds a rule that [`Rule::new`] has accepted.
+    pub(super) fn add_rule(&mut self, rule: &Rule) -> io::Result<()> {
+        self.commit(Entry::Rule(rule.written.clone(), rule.step))
     }
 
     pub(super) fn add_garbled(&mut self) -> io::Result<()> {
@@ -121,7 +97,8 @@ impl Record {
     /// Forgets all rules and requests.
     pub(super) fn clear(&mut self) -> io::Result<()> {
         let old = std::mem::take(&mut self.state);
-        self.forgotten += old.requests.len();
+        self.forgotten += old.requests.next.requests;
+        self.clearings += 1;
         self.log.clear()?;
         old.older.map_or(Ok(()), |_| self.lend())
     }
@@ -136,7 +113,7 @@ impl Record {
 
     /// Counts a request whose head has arrived.
     pub(super) fn begin(&mut self, request: &Request<Incoming>) -> io::Result<RequestId> {
-        let id = RequestId(self.forgotten + self.state.requests.len());
+        let id = RequestId(self.forgotten + self.state.requests.next.requests);
         let target = request.uri().path_and_query().map_or("/", |it| it.as_str());
         let head = Entry::Head(request.method().as_str().to_owned(), target.to_owned());
         self.add(head, &StubRequest::header_lines(request.headers()))?;
@@ -161,47 +138,37 @@ impl Record {
         let Some((position, _)) = self.find(id) else {
             return Ok(());
         };
-        let rules = &self.state.rules;
-        let rule = rule.and_then(|rule| rules.iter().position(|it| Arc::ptr_eq(it, rule)));
+        let rule = rule.and_then(|rule| self.state.rules.position(rule));
         self.commit(Entry::End(position, rule))
+    }
+
+    /// Notes that a request has reached `rule` without getting its response.
+    pub(super) fn add_miss(&mut self, rule: &Arc<Rule>, miss: Miss) -> io::Result<()> {
+        match self.state.rules.position(rule) {
+            Some(position) if self.state.rules.is_news(position, &miss) => {
+                self.commit(Entry::Miss(position, miss))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Notes that no more of a request will come.
     pub(super) fn cut(&mut self, id: RequestId) -> io::Result<()> {
-        match self.find(id).filter(|(_, it)| it.is_arriving) {
+        match self.find(id) {
             Some((position, _)) => self.commit(Entry::Loss(position, Loss::Cut)),
             None => Ok(()),
         }
     }
 
-    pub(super) fn is_arriving(&self, id: RequestId) -> bool {
-        self.find(id).is_some_and(|(_, it)| it.is_arriving)
-    }
-
-    /// A request for a step.
-    pub(super) fn kept(&mut self, id: RequestId) -> io::Result<Option<StubRequest>> {
-        let mut request = self.whole(id)?;
-        if let Some(request) = request.as_mut().filter(|_| self.is_arriving(id)) {
-            request.body = Err("it has not arrived completely".to_owned());
-        }
-        Ok(request)
-    }
-
-    /// A request whose body has arrived.
+    /// A request that has not got its response yet.
     pub(super) fn whole(&mut self, id: RequestId) -> io::Result<Option<StubRequest>> {
-        let Some((position, _)) = self.find(id) else {
-            return Ok(None);
-        };
-        let request = &self.state.requests[position];
-        Ok(Some(StubRequest {
-            method: request.method.to_string(),
-            target: request.target.to_string(),
-            header_lines: self.log.read(&[request.headers])?,
-            body: match &request.body {
-                Ok(spans) => Ok(self.log.read(spans)?),
-                Err(loss) => Err(loss.reason()),
-            },
-        }))
+        let position = id.0.checked_sub(self.forgotten);
+        let request = position.and_then(|it| self.state.requests.arriving.get(&it));
+        request.map(|it| load(&mut self.log, it)).transpose()
+    }
+
+    pub(super) fn rules(&self) -> &Rules {
+        &self.state.rules
     }
 
     pub(super) fn rules_for(&self, id: RequestId) -> Vec<Arc<Rule>> {
@@ -210,22 +177,34 @@ impl Record {
             .map_or_default(|(_, it)| rules.candidates(&it.method, &it.target))
     }
 
-    pub(super) fn unmet_rules(&self) -> Vec<UnmetRule> {
-        self.state.rules.unmet()
+    pub(super) fn beginning(&self) -> Beginning {
+        Beginning {
+            clearings: self.clearings,
+            place: self.older().end,
+        }
     }
 
-    /// The requests of the scenario that are newer than `last`, and whether each matches `pattern`.
-    pub(super) fn after(
-        &self,
-        last: Option<RequestId>,
-        pattern: &Pattern,
-    ) -> impl Iterator<Item = (RequestId, bool)> {
-        let next = last.map_or(0, |it| (it.0 + 1).saturating_sub(self.forgotten));
-        (next.max(self.older().requests)..self.state.requests.len()).map(|position| {
-            let request = &self.state.requests[position];
-            let is_match = pattern.matches(&request.method, &request.target);
-            (RequestId(self.forgotten + position), is_match)
-        })
+    /// The offset after the last entry.
+    pub(super) fn length(&self) -> u64 {
+        self.log.length()
+    }
+
+    /// The next entries from `offset` on, for a search that has started at `beginning`.
+    pub(super) fn entries(
+        &mut self,
+        beginning: Beginning,
+        offset: u64,
+    ) -> io::Result<VecDeque<(Entry, Span)>> {
+        self.log_since(beginning)?.entries(offset, BATCH_ENTRIES)
+    }
+
+    /// Reads a request that such a search has found.
+    pub(super) fn load(
+        &mut self,
+        beginning: Beginning,
+        request: &Received,
+    ) -> io::Result<StubRequest> {
+        load(self.log_since(beginning)?, request)
     }
 
     pub(super) fn garbled(&self) -> u64 {
@@ -233,18 +212,24 @@ impl Record {
     }
 
     pub(super) fn recent(&self) -> Vec<String> {
-        let counted = &self.state.requests[self.older().requests..];
-        let recent = &counted[counted.len().saturating_sub(RECENT_MAX)..];
-        recent.iter().map(Received::shown).collect()
+        self.state.recent.iter().cloned().collect()
+    }
+
+    fn log_since(&mut self, beginning: Beginning) -> io::Result<&mut Log> {
+        if beginning.clearings != self.clearings {
+            return Err(io::Error::other("the stub was told to forget its requests"));
+        }
+        Ok(&mut self.log)
     }
 
     fn older(&self) -> Older {
         self.state.older.unwrap_or_default()
     }
 
+    /// A request that is still arriving, and its number in the file.
     fn find(&self, id: RequestId) -> Option<(usize, &Received)> {
         let position = id.0.checked_sub(self.forgotten)?;
-        Some((position, self.state.requests.get(position)?))
+        Some((position, self.state.requests.arriving.get(&position)?))
     }
 
     fn add(&mut self, entry: Entry, bytes: &[u8]) -> io::Result<()> {
@@ -261,40 +246,35 @@ impl Record {
 
 impl State {
     fn apply(&mut self, entry: Entry, span: Span) {
+        let ended = self.requests.push(&entry, span, |_, _| true);
         match entry {
-            Entry::Rule(written, group) => {
-                let rule = Rule::new(written, group);
+            Entry::Rule(written, step) => {
+                let rule = Rule::new(written, step);
                 self.rules.push(rule.expect("only a valid rule is entered"));
             }
-            Entry::Head(method, target) => self.requests.push(Received {
-                method: method.into(),
-                target: target.into(),
-                headers: span,
-                body: Ok(Vec::new()),
-                body_bytes: 0,
-                is_arriving: true,
-            }),
-            Entry::Chunk(position) => {
-                let request = &mut self.requests[position];
-                request.body_bytes += span.length as usize;
-                if let Ok(spans) = &mut request.body {
-                    spans.push(span);
+            Entry::Head(method, target) => {
+                if self.recent.len() == RECENT_MAX {
+                    self.recent.pop_front();
+                }
+                self.recent.push_back(shown(&method, &target));
+            }
+            Entry::Chunk(_) | Entry::Loss(..) => {}
+            Entry::End(_, rule) => {
+                if let Some(request) = ended {
+                    let shown = || shown(&request.method, &request.target);
+                    self.rules.note_response(rule, shown);
                 }
             }
-            Entry::Loss(position, loss) => self.requests[position].lose(loss),
-            Entry::End(position, rule) => {
-                let request = &mut self.requests[position];
-                request.is_arriving = false;
-                self.rules.note_response(rule, || request.shown());
-            }
+            Entry::Miss(rule, miss) => self.rules.note_miss(rule, miss),
             Entry::Garbled => self.garbled += 1,
             Entry::Lent | Entry::Returned => {
                 if let Some(older) = self.older {
                     self.rules.truncate(older.rules);
                 }
+                self.recent.clear();
                 self.older = matches!(entry, Entry::Lent).then(|| Older {
                     rules: self.rules.len(),
-                    requests: self.requests.len(),
+                    end: self.requests.next,
                     garbled: self.garbled,
                 });
             }
@@ -302,27 +282,40 @@ impl State {
     }
 }
 
-impl Received {
-    fn lose(&mut self, loss: Loss) {
-        self.is_arriving &= !matches!(loss, Loss::Cut);
-        if self.body.is_ok() {
-            self.body = Err(loss);
-        }
-    }
-
-    /// Without its query, which may have a credential.
-    fn shown(&self) -> String {
-        let path = self.target.split('?').next().unwrap_or_default();
-        format!("{} {path}", self.method)
-    }
+fn load(log: &mut Log, request: &Received) -> io::Result<StubRequest> {
+    Ok(StubRequest {
+        method: request.method.clone(),
+        target: request.target.clone(),
+        header_lines: log.read(&[request.headers])?,
+        body: match &request.body {
+            Ok(spans) => Ok(log.read(spans)?),
+            Err(loss) => Err(loss.reason()),
+        },
+    })
 }
 
-impl Loss {
-    fn reason(self) -> String {
-        match self {
-            Self::TooLarge => StubRequest::too_large(),
-            Self::RecordFull => format!("the stub has already kept {BYTES_MAX} bytes"),
-            Self::Cut => "its connection ended before it was complete".to_owned(),
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_unfinished_requests_stay_in_memory_until_a_restart_ends_them() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut record = Record::open(folder.path()).unwrap();
+        for number in 0..1000 {
+            let head = Entry::Head("POST".to_owned(), format!("/{number}"));
+            record.add(head, b"").unwrap();
+            record.add_chunk(RequestId(number), b"body").unwrap();
+            if number != 7 {
+                record.end(RequestId(number), None).unwrap();
+            }
         }
+        assert!(record.state.requests.arriving.keys().eq(&[7]));
+        assert_eq!(record.recent().len(), RECENT_MAX);
+
+        drop(record);
+        let record = Record::open(folder.path()).unwrap();
+        assert!(record.state.requests.arriving.is_empty());
+        assert_eq!(record.state.requests.next.requests, 1000);
     }
 }

@@ -1,4 +1,8 @@
-//! The rules of a stub: which response a request gets, and which faults have met no request.
+//! The rules of a stub: which response a request gets, and which faults were never served.
+//!
+//! An error or a delay that a scenario sets in its own steps must be served to a request. A
+//! background may describe more than a scenario needs, so its faults are only reported if a more
+//! general rule has taken their requests.
 
 use std::{
     sync::{
@@ -13,21 +17,21 @@ use hyper::{
     HeaderMap, StatusCode,
     header::{CONTENT_TYPE, HeaderName, HeaderValue},
 };
-use trellis_apps::{StubRule, UnmetRule};
+use serde::{Deserialize, Serialize};
+use trellis_apps::{AssertedAbsence, StubRule, StubSelection, UnmetRule};
 use trellis_bootstrap::DynError;
-use trellis_requests::{Condition, StubRequest};
 
-use super::{Response, pattern::Pattern};
+use super::{Response, selector::Selector};
 
 /// The number of different requests that an unmet rule shows.
 const MISSED_MAX: usize = 3;
 
 pub(super) struct Rule {
     pub(super) written: StubRule,
-    /// That of [`trellis_apps::STEP_HEADER`], if a step has set it. An error from `setup` belongs to the service that the stub stands for.
-    pub(super) group: Option<u64>,
-    pub(super) condition: Option<Condition>,
-    pattern: Pattern,
+    /// The value of [`trellis_apps::STEP_HEADER`], if a step has set the rule. An error from
+    /// `setup` belongs to the service that the stub stands for.
+    pub(super) step: Option<u64>,
+    pub(super) selector: Selector,
     status: StatusCode,
     headers: HeaderMap,
     body: Bytes,
@@ -40,16 +44,25 @@ pub(super) struct Rules(Vec<Told>);
 
 struct Told {
     rule: Arc<Rule>,
-    /// Whether a later rule takes all its requests.
-    is_replaced: bool,
     /// The first requests that may have been meant for it.
     missed: Vec<String>,
+    has_missed_threshold: bool,
+    hidden_by: Option<StubSelection>,
+}
+
+/// Why a request that has reached a fault has not got its response.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Miss {
+    /// The request has the number that the condition compares, so the rule is not misspelt.
+    Threshold,
+    /// The request matches, but the rule for these requests takes precedence.
+    HiddenBy(StubSelection),
 }
 
 impl Rule {
     /// # Errors
     /// An invalid pattern, condition, status or header.
-    pub(super) fn new(written: StubRule, group: Option<u64>) -> Result<Self, DynError> {
+    pub(super) fn new(written: StubRule, step: Option<u64>) -> Result<Self, DynError> {
         let status = StatusCode::from_u16(written.status)?;
         let mut headers = HeaderMap::new();
         for (name, value) in &written.headers {
@@ -62,18 +75,12 @@ impl Rule {
         // RFC 9110, 15.3.5, 15.3.6 and 15.4.5.
         let has_body = !matches!(written.status, 204 | 205 | 304);
         let body = if has_body { &written.body } else { "" };
-        let condition = written.having.as_ref().map(Condition::parse);
-        let condition = condition.transpose()?;
-        condition
-            .iter()
-            .try_for_each(StubRequest::check_condition)?;
         Ok(Self {
-            condition,
-            pattern: written.like.parse()?,
+            selector: Selector::new(written.selection())?,
             body: Bytes::copy_from_slice(body.as_bytes()),
             uses: AtomicU64::new(0),
             written,
-            group,
+            step,
             status,
             headers,
         })
@@ -106,16 +113,14 @@ impl Rule {
         self.uses.load(Ordering::Relaxed)
     }
 
-    fn is_unmet_fault(&self) -> bool {
-        let is_fault = self.written.status >= 400 || self.delay().is_some();
-        self.group.is_some() && is_fault && self.uses() == 0
+    /// Whether it is an error or a delay from a step, which no request has got yet.
+    fn is_unserved_fault(&self) -> bool {
+        self.step.is_some() && self.written.is_fault() && self.uses() == 0
     }
 
-    fn replaces(&self, earlier: &Self) -> bool {
-        let (new, old) = (&self.written, &earlier.written);
-        new.like == old.like
-            && new.times.or(old.times).is_none()
-            && (new.having.is_none() || new.having == old.having)
+    /// Whether a step of the scenario itself has set it, rather than a background.
+    fn is_of_scenario(&self) -> bool {
+        self.step.is_some_and(|step| step > 0)
     }
 }
 
@@ -132,14 +137,16 @@ impl Rules {
         self.0.iter().map(|it| &it.rule)
     }
 
+    pub(super) fn position(&self, rule: &Arc<Rule>) -> Option<usize> {
+        self.iter().position(|it| Arc::ptr_eq(it, rule))
+    }
+
     pub(super) fn push(&mut self, rule: Rule) {
-        for earlier in &mut self.0 {
-            earlier.is_replaced |= rule.replaces(&earlier.rule);
-        }
         self.0.push(Told {
             rule: Arc::new(rule),
-            is_replaced: false,
             missed: Vec::new(),
+            has_missed_threshold: false,
+            hidden_by: None,
         });
     }
 
@@ -148,36 +155,91 @@ impl Rules {
         let counted = self.iter().filter(|it| it.written.times.is_some());
         let lasting = self.iter().rev().filter(|it| it.written.times.is_none());
         let usable = counted.chain(lasting).filter(|it| !it.is_used_up());
-        let matching = usable.filter(|it| it.pattern.matches(method, target));
+        let matching = usable.filter(|it| it.selector.pattern.matches(method, target));
         matching.cloned().collect()
+    }
+
+    /// Whether it matters if `rule` also matches a request that gets the response of `winner`.
+    pub(super) fn may_hide(&self, winner: &Rule, rule: &Arc<Rule>) -> bool {
+        let Some(position) = self.position(rule) else {
+            return false;
+        };
+        if !rule.is_unserved_fault() || self.0[position].hidden_by.is_some() {
+            return false;
+        }
+        if rule.is_of_scenario() {
+            return true;
+        }
+        // A background is overridden on purpose by an exception, by an outage that the scenario
+        // tests, or by a rule for the same requests.
+        let is_outage = winner.is_of_scenario() && winner.written.is_fault();
+        let is_replaced = self.iter().skip(position + 1).any(|later| {
+            later.written.times.is_none()
+                && later.selector.covers(&rule.selector)
+                && rule.selector.covers(&later.selector)
+        });
+        winner.written.times.is_none()
+            && winner.selector.covers(&rule.selector)
+            && !is_outage
+            && !is_replaced
+    }
+
+    /// Whether `miss` changes what is known about the rule at `position`.
+    pub(super) fn is_news(&self, position: usize, miss: &Miss) -> bool {
+        let told = &self.0[position];
+        told.rule.is_unserved_fault()
+            && match miss {
+                Miss::Threshold => !told.has_missed_threshold,
+                Miss::HiddenBy(_) => told.hidden_by.is_none(),
+            }
+    }
+
+    pub(super) fn note_miss(&mut self, position: usize, miss: Miss) {
+        let told = &mut self.0[position];
+        match miss {
+            Miss::Threshold => told.has_missed_threshold = true,
+            Miss::HiddenBy(other) => told.hidden_by = Some(other),
+        }
     }
 
     /// Notes that `request` has got the response of the rule at `position`, or else the default one.
     pub(super) fn note_response(&mut self, position: Option<usize>, request: impl Fn() -> String) {
-        let used = position.and_then(|it| self.0.get(it));
-        let used_group = used.map(|told| {
+        if let Some(told) = position.and_then(|it| self.0.get(it)) {
             told.rule.uses.fetch_add(1, Ordering::Relaxed);
-            told.rule.group.unwrap_or_default()
-        });
+        }
         for told in &mut self.0 {
-            // A group may describe more of a service than the scenario needs, but a later fault is there to change it.
-            let is_later = used_group.is_none_or(|it| Some(it) < told.rule.group);
-            let may_be_meant = is_later || told.rule.written.times.is_some();
-            let is_waiting = may_be_meant && !told.is_replaced && told.rule.is_unmet_fault();
-            if is_waiting && told.missed.len() < MISSED_MAX && !told.missed.contains(&request()) {
+            if told.rule.is_unserved_fault()
+                && told.missed.len() < MISSED_MAX
+                && !told.missed.contains(&request())
+            {
                 told.missed.push(request());
             }
         }
     }
 
-    pub(super) fn unmet(&self) -> Vec<UnmetRule> {
-        let unmet = self.0.iter();
-        unmet
-            .filter(|it| it.rule.is_unmet_fault() && !it.missed.is_empty())
-            .map(|it| UnmetRule {
-                rule: it.rule.written.clone(),
-                missed: it.missed.clone(),
-            })
-            .collect()
+    /// The faults that should have been served, unless a later step has asserted that none of their
+    /// requests came.
+    ///
+    /// # Errors
+    /// An absence with an invalid pattern or condition.
+    pub(super) fn unmet(&self, absences: Vec<AssertedAbsence>) -> Result<Vec<UnmetRule>, DynError> {
+        let absences = absences
+            .into_iter()
+            .map(|it| Ok((it.step, Selector::new(it.selection)?)))
+            .collect::<Result<Vec<_>, DynError>>()?;
+        let is_unmet = |told: &&Told| {
+            let rule = &told.rule;
+            let is_absent = absences.iter().any(|(step, selector)| {
+                rule.step <= Some(*step) && selector.covers(&rule.selector)
+            });
+            let is_needed = rule.is_of_scenario() && !told.has_missed_threshold && !is_absent;
+            rule.is_unserved_fault() && (is_needed || told.hidden_by.is_some())
+        };
+        let unmet = self.0.iter().filter(is_unmet).map(|told| UnmetRule {
+            rule: told.rule.written.clone(),
+            missed: told.missed.clone(),
+            hidden_by: told.hidden_by.clone(),
+        });
+        Ok(unmet.collect())
     }
 }

@@ -1,6 +1,9 @@
 //! The stand-in for an outside service. It is also the server for what steps send.
 
 mod bodies;
+mod counts;
+mod credentials;
+mod faults;
 mod rules;
 
 use std::io::{self, Write as _};
@@ -132,7 +135,7 @@ fn a_kept_stub_forgets_only_what_a_scenario_has_set() {
         And I send POST /a to PAY, expecting 201
         Then PAY has received exactly 1 request for POST /a within 100 ms
         And the answer does not contain "other"
-        Given PAY responds to POST /a with 500"#
+        Given PAY responds to POST /a with 203"#
     ));
     let status = trellis.ok(&["status"]);
     let line = status.lines().find(|it| it.starts_with("PAY")).unwrap();

@@ -1,34 +1,34 @@
 //! Stubs: These steps control a [stand-in for an outside service](../how-to/stubs.md), also called a mock, such as a payment provider or the receiver of a webhook.
 //!
 //! A stub responds with 200 and `{}` until a step says otherwise.
-//! A `*` stands for any text within one segment of the path, or within a parameter. A query matches if it has the parameters that you name.
+//! A `*` stands for any text within one segment of the path, or within a parameter, and `**` for any number of segments.
+//! A query matches if it has the parameters that you name.
 
 pub(super) mod faults;
 
 use std::time::Duration;
 
 use cucumber::gherkin::Step;
-use trellis_apps::{CountQuestion, NodeClient, StubClient, StubCount, StubRule};
+use trellis_apps::{CountQuestion, NodeClient, StubClient, StubCount, StubRule, StubSelection};
 use trellis_clock::Instant;
 use trellis_domain::{Evidence, NodeName};
 use trellis_harness::{
     phrase::{
-        Amount, Declaration, Denies, Effect, NodeRef, RequestText, StubRequests, Template, Topic,
-        Within, lacks_stub, media_type_of, require,
+        Amount, Declaration, Denies, Effect, NodeRef, StubRequests, Template, Topic, Within,
+        lacks_stub, media_type_of, require,
     },
     world::{TrellisWorld, Verdict},
 };
 use trellis_macros::phrase;
-use trellis_requests::{Request, Text, Variables, data};
+use trellis_requests::{RequestError, Text};
 use trellis_sessions::{StepError, StepResult};
 use trellis_watch::Trace;
 
-use self::faults::{SET_RULE, expect_no_request};
+use self::faults::{expect_no_request, watch_rules};
 use super::{
     effects::doc_string,
-    exchanges::{fetch, keep_received, unanswered},
+    exchanges::{keep_received, unanswered},
     last_answer::keep_answer,
-    requests::ANSWER_WITHIN,
 };
 
 /// A wait for requests counts them about so many times, for the chart of its failure.
@@ -51,7 +51,8 @@ fn body(step: &Step) -> Result<Template, String> {
 /// Makes the stub respond to such requests with this status from now on.
 /// If several of these steps match a request, those with `the next` apply first and in their order, and then the last of the others.
 ///
-/// An error or a delay is a fault. If it meets no request while another request gets the default response, the scenario is `inconclusive`.
+/// An error or a delay that a scenario sets in its own steps must be served to a request, or the scenario is `inconclusive`.
+/// A `Background` may set responses that a scenario does not need.
 ///
 /// ```gherkin
 /// Given PAYMENTS responds to POST /charges with 201
@@ -137,6 +138,7 @@ async fn add_rule(
     step: Option<&Step>,
 ) -> StepResult {
     let client = client_of(world, node).await?;
+    let StubSelection { like, having } = selection_of(world, requests)?;
     let state = world.value_state();
     let media_type = step.and_then(media_type_of).unwrap_or(JSON.to_owned());
     let body = Text::from(step.and_then(|it| it.docstring.as_deref()).unwrap_or("{}"));
@@ -146,30 +148,39 @@ async fn add_rule(
         Some(it) if it.subtype() == "event-stream" => state.fill(&body)? + "\n\n",
         _ => state.fill(&body)?,
     };
-    let condition = requests.condition.as_ref();
     let rule = StubRule {
-        like: state.fill_request(&requests.pattern)?,
-        having: (condition.map(|it| state.filled(it, false))).transpose()?,
+        like,
+        having,
         times: requests.times,
         status: status.try_into().unwrap_or_default(),
         headers: [("content-type".to_owned(), media_type)].into(),
         body,
         after_ms: delay.as_millis().try_into().unwrap_or(u64::MAX),
     };
-    let rule = serde_json::json!(rule);
-    let request = Request::parse(SET_RULE).map_err(StepError::mistake)?;
-    let request = request.with_doc_string(&data::placeholder(&rule.into()), Some(JSON));
-    let response = fetch(world, &client, &request, &Variables::new(), ANSWER_WITHIN).await?;
-    if response.answer.is_success {
-        return Ok(());
-    }
-    Err(StepError::mistake(format!(
-        "the stub refuses that response with {}",
-        response.answer
-    )))
+    let stub = StubClient::of(&client).expect("the node is a stub");
+    let step = watch_rules(world, client.node().name(), rule.is_fault())?;
+    let added = world.interruptible(stub.add_rule(&rule, step)).await?;
+    added.map_err(|error| match error {
+        RequestError::Unknown(reason) => {
+            StepError::mistake(format!("the stub refuses that response: {reason}"))
+        }
+        error => unanswered(&client, "the request that sets its response", error),
+    })
+}
+
+/// `requests` with their recorded values.
+fn selection_of(world: &mut TrellisWorld, requests: &StubRequests) -> StepResult<StubSelection> {
+    let state = world.value_state();
+    let condition = requests.condition.as_ref();
+    Ok(StubSelection {
+        like: state.fill_request(&requests.pattern)?,
+        having: condition.map(|it| state.filled(it, false)).transpose()?,
+    })
 }
 
 /// Counts such requests that the stub has received in this scenario.
+/// With `having`, it counts only the requests that meet the condition.
+/// If a request that Trellis cannot read could change the result, the step is `inconclusive`.
 /// With `or more`, the step ends as soon as there are enough. Otherwise it watches for the whole time.
 /// The last of these requests becomes `the answer`, with `/method`, `/path`, `/query`, `/body` and `headers/NAME`.
 /// Its `/requests` is the list of all of them, the oldest first.
@@ -178,20 +189,21 @@ async fn add_rule(
 /// Then PAYMENTS has received exactly 1 request for POST /charges within 2 seconds
 /// And the answer has /body/amount = 4
 /// And the answer has `.requests | map(.body.cart)` = ["first"]
+/// And PAYMENTS has received exactly 0 requests for POST /charges having /body/amount > 100 within 1 second
 /// ```
 #[phrase(
-    check = request.check_as_pattern(),
+    check = require(requests.times.is_none(), "`the next` applies only to `responds to`; remove it"),
     check = require(amount != Amount::AtLeast(0), "every stub has received 0 or more requests; expect at least 1"),
     effect = Denies(matches!(amount, Amount::AtMost(_) | Amount::Exactly(0))),
     effect = Effect::NeedsStub,
     effect = Effect::GetsAnswer
 )]
-#[then(expr = "{node} has received {amount} request(s) for {request} within {duration}")]
+#[then(expr = "{node} has received {amount} request(s) for {requests} within {duration}")]
 async fn has_received(
     world: &mut TrellisWorld,
     node: NodeRef,
     amount: Amount,
-    request: RequestText,
+    requests: StubRequests,
     within: Within,
 ) -> Verdict {
     let client = client_of(world, &node).await?;
@@ -201,12 +213,14 @@ async fn has_received(
         Amount::AtLeast(count) => count,
         Amount::AtMost(count) | Amount::Exactly(count) => count.saturating_add(1),
     };
-    let like = &world.value_state().fill_request(&request)?;
+    let selection = selection_of(world, &requests)?;
+    let like = &selection.to_string();
     let within = world.time_left(*within)?;
     let mut question = CountQuestion {
-        like: like.clone(),
+        selection: selection.clone(),
         until: until.try_into().unwrap_or(u64::MAX),
         within: Duration::ZERO,
+        end: None,
     };
     let mut trace = Trace::new(world.values()?.watcher(), within);
     let label = format!("requests for {like}");
@@ -214,10 +228,15 @@ async fn has_received(
     let asked = async {
         loop {
             let is_last = begun.elapsed() + question.within >= within;
-            let counted = stub.count(&question).await?;
+            let mut counted = stub.count(&question).await?;
+            let is_final = is_last || counted.count >= question.until;
+            while is_final && !counted.is_complete {
+                question.end = Some(counted.end);
+                counted = stub.count(&question).await?;
+            }
             trace.add(&label, name, Some(counted.count.to_string()));
-            if is_last || counted.count >= question.until {
-                return Ok((stub.answer(like, counted.count).await?, counted));
+            if is_final {
+                return Ok((stub.answer(&selection, &counted).await?, counted));
             }
             question.within = within.saturating_sub(begun.elapsed()).min(within / COUNTS);
         }
@@ -230,8 +249,8 @@ async fn has_received(
     keep_answer(world, response).await;
     judge_count(name, amount, like, &counted)?;
     trace.discard();
-    if counted.count == 0 {
-        expect_no_request(world, name, like);
+    if matches!(amount, Amount::Exactly(0) | Amount::AtMost(0)) {
+        expect_no_request(world, name, selection);
     }
     world.passed(Evidence::of(name))
 }
@@ -241,6 +260,7 @@ fn judge_count(name: &NodeName, amount: Amount, like: &str, counted: &StubCount)
         count,
         garbled,
         recent,
+        ..
     } = counted;
     let count = u128::from(*count);
     let text = format!(
@@ -254,6 +274,21 @@ fn judge_count(name: &NodeName, amount: Amount, like: &str, counted: &StubCount)
     if !is_certain {
         return Err(StepError::inconclusive(format!(
             "{text}\nit could not read {garbled} more; a stub speaks only plain HTTP/1.1, without TLS"
+        )));
+    }
+    // Each undecided request may or may not count, so the result must be the same either way.
+    let highest = count + u128::from(counted.undecided);
+    let (Amount::AtLeast(bound) | Amount::AtMost(bound) | Amount::Exactly(bound)) = amount;
+    let possible = [highest, bound.clamp(count, highest)];
+    if let Some(doubt) = &counted.doubt
+        && possible
+            .iter()
+            .any(|it| amount.holds(*it) != amount.holds(count))
+    {
+        return Err(StepError::inconclusive(format!(
+            "{text}
+{} more may meet the condition: {doubt}",
+            counted.undecided
         )));
     }
     if amount.holds(count) {

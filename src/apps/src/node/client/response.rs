@@ -9,10 +9,10 @@ use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use readable::{is_received, joined, without_values};
-use reqwest::header::HeaderMap;
 use trellis_requests::{
-    Answer, Code, Condition, DONE_WITHIN, Fields, Filter, Incomparable, Received, Request,
-    RequestError, TextForm, ValueRef, cookie_values, cookies_in, fields_of,
+    Answer, Code, Condition, DONE_WITHIN, Fields, Filter, Incomparable, Received,
+    ReceivedCredentials, Request, RequestError, TextForm, ValueRef, cookie_values, cookies_in,
+    fields_of,
     grpc::{self, STATUSES, is_about_names},
     has_text, header_object, is_set,
     json::{self, Map, Value},
@@ -28,9 +28,6 @@ use super::{
     NodeClient, Purpose, misspelling,
     shown::{Sent, header_lines},
 };
-
-/// Parts of the names of headers that carry credentials.
-const CREDENTIALS: [&str; 6] = ["auth", "cookie", "token", "secret", "api-key", "apikey"];
 
 /// A response, or the output of a command.
 pub struct Response {
@@ -282,8 +279,10 @@ impl Response {
         let all = all.map(|it| it.trim_matches('"').to_owned());
         let mut values = cookie_values(headers);
         values.extend(all.filter(|it| is_received(it)));
-        // A stub reports the headers of a request.
-        values.extend(credentials_of(headers).filter(|_| self.client.file.is_stub()));
+        // A stub reports a request that it has received.
+        if self.client.file.is_stub() {
+            values.extend(ReceivedCredentials::new(headers, self.received.body()).values());
+        }
         values
     }
 
@@ -552,15 +551,6 @@ impl Response {
             .iter()
             .any(|(name, value)| request.reads(name) && is_data(value))
     }
-}
-
-/// The values of the headers whose names tell of a credential.
-pub(crate) fn credentials_of(headers: &HeaderMap) -> impl Iterator<Item = String> {
-    let is_credential = |name: &str| CREDENTIALS.iter().any(|it| name.contains(it));
-    let found = headers
-        .iter()
-        .filter(move |(name, _)| is_credential(name.as_str()));
-    found.map(|(_, value)| String::from_utf8_lossy(value.as_bytes()).into_owned())
 }
 
 /// The text that `condition` looks for in the whole body of a response to `request`.

@@ -11,14 +11,19 @@ use crate::{assert_steps, texts_below, trellis};
 const COUNTED: &str = "Then NODE_1 has received 1 or more requests for POST /a within 30 seconds";
 const LACKS_CARD: &str = r#"the answer does not contain "4242""#;
 
-fn post(headers: &str, body: &[u8]) -> Vec<u8> {
+pub(super) fn post(headers: &str, body: &[u8]) -> Vec<u8> {
     let length = body.len();
     let head = format!("POST /a HTTP/1.1\r\n{headers}content-length: {length}\r\n\r\n");
     [head.as_bytes(), body].concat()
 }
 
 /// Sends each of `requests` on a connection of its own, and waits for no response.
-fn assert_after(requests: &[Vec<u8>], steps: &str, code: i32, parts: &[&str]) -> TrellisCommand {
+pub(super) fn assert_after(
+    requests: &[Vec<u8>],
+    steps: &str,
+    code: i32,
+    parts: &[&str],
+) -> TrellisCommand {
     let trellis = trellis();
     let mut sending = format!("Given the application is \"stub\"\n{ONE}\n");
     for (index, request) in requests.iter().enumerate() {

@@ -1,7 +1,7 @@
-//! Which response a stub gives, and whether its faults have had an effect.
+//! Which response a stub gives.
 
 use super::{ONE, assert_on_stub, with_stub};
-use crate::{SLEEPER, assert_steps, with_file};
+use crate::assert_steps;
 
 #[test]
 fn the_rules_for_the_next_requests_come_first_and_outlast_a_kill() {
@@ -64,74 +64,20 @@ fn a_recorded_value_in_a_pattern_is_only_itself() {
 }
 
 #[test]
-fn a_fault_that_has_met_no_request_is_inconclusive() {
-    let raw = "I send PUT /_stub/responses to PAY:\n```\n{\"like\": \"POST /charge\", \"status\": 429}\n```";
-    let trellis = with_stub("");
-    for rule in [
-        "PAY responds to POST /charge with 503",
-        "PAY responds to POST /charge with 200 after 1 second",
-        "PAY responds to POST /charge with 503\nAnd I restart PAY",
-        "PAY responds to the next POST /charge with 503\nAnd PAY responds to POST /v1/* with 201",
-        raw,
-    ] {
-        let steps = format!(
-            "{ONE}\nAnd {rule}
-            When I send POST /v1/charges to PAY
-            And PAY responds to POST /charge with 200"
-        );
-        let failure = [
-            "has met no request",
-            "POST /v1/charges",
-            "kind: inconclusive",
-        ];
-        assert_steps(&trellis, &steps, 1, &failure);
-    }
-}
-
-#[test]
-fn a_fault_that_leaves_an_earlier_response_in_force_is_inconclusive() {
-    let trellis = with_stub("");
-    let feature = |background: &str, steps: &str| {
-        let steps = format!("{steps}\nWhen I send POST /v1/charges to PAY");
-        let text = format!("Feature: f\nBackground:\n{ONE}\n{background}\nScenario: s\n{steps}");
-        trellis.write("features/a.feature", &text);
-        trellis.call(&["test"])
-    };
-    let success = "Given PAY responds to POST /v1/charges with 201";
-    let fault = "Given PAY responds to POST /charges with 503";
-    let failure = [
-        "has met no request",
-        "POST /v1/charges",
-        "kind: inconclusive",
-    ];
-    feature(success, fault).assert(1, &failure);
-    let used = format!("{success}\nAnd I send POST /v1/charges to PAY\n{fault}");
-    feature("", &used).assert(1, &failure);
-    feature(&format!("{success}\n{fault}"), "").assert(0, &["1 passed"]);
-    feature(fault, success).assert(0, &["1 passed"]);
-    feature("", &format!("{success}\n{fault}")).assert(0, &["1 passed"]);
-}
-
-#[test]
-fn an_unused_rule_is_harmless_unless_a_request_may_have_been_meant() {
-    let trellis = with_file(&format!("{SLEEPER}needs.pay = 'needs/pay.toml'"));
-    let file = r#"extends = 'stub'
-        setup = [{ request = 'PUT /_stub/responses', body = '{"like": "GET /keys", "status": 404}' }]"#;
-    trellis.write("apps/needs/pay.toml", file);
-    let steps = format!(
-        "{ONE}
-        When I send POST /before to PAY
-        And PAY responds to POST /replaced with 503
-        And PAY responds to POST /replaced with 200
-        And PAY responds to POST /success with 201
-        And I send POST /between to PAY
-        And PAY responds to POST /refunds with 500
-        And PAY responds to POST /charges with 503
-        And I send POST /charges to PAY, expecting 503
-        And I send POST /after to PAY
-        Then PAY has received exactly 0 requests for POST /refunds within 100 ms"
+fn two_stars_match_the_keys_of_an_object_store() {
+    let steps = r#"Given NODE_1 responds to PUT /bucket/** with 201:
+          """
+          """
+        When I send PUT /bucket/logs/day/1.gz to NODE_1, expecting 201
+        Then the answer has headers/content-length = 0
+        When I send PUT /bucket to NODE_1, expecting 200
+        Then NODE_1 has received exactly 1 request for PUT /**/*.gz within 100 ms
+        And NODE_1 has received exactly 0 requests for PUT /bucket/** within 100 ms"#;
+    assert_on_stub(
+        steps,
+        1,
+        &["/bucket/**; it has received 1", "kind: violation"],
     );
-    assert_steps(&trellis, &steps, 0, &["1 passed"]);
 }
 
 #[test]

@@ -1,52 +1,39 @@
 //! A rule of a stub with an error or a delay is a fault. Like any other, it must have had an effect.
+//!
+//! The stub knows which of its rules it has served, so it is asked at the end of the scenario.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    ops::RangeInclusive,
-};
+use std::collections::BTreeMap;
 
-use trellis_apps::{NodeClient, STEP_HEADER, StubClient, UnmetRule};
-use trellis_domain::{NodeName, VerdictKind};
+use trellis_apps::{AssertedAbsence, NodeClient, StubClient, StubSelection, UnmetRule};
+use trellis_domain::{NodeName, NodeState, VerdictKind};
 use trellis_harness::world::{Ending, Extension, TrellisWorld};
 use trellis_macros::async_trait;
 use trellis_requests::Request;
 use trellis_scenario::NodeValues;
 use trellis_sessions::StepResult;
 
-/// The request that sets a rule.
-pub(super) const SET_RULE: &str = "PUT /_stub/responses";
-
-/// The stubs on which steps have set a rule.
+/// The stubs on which steps may have set a fault.
 #[derive(Default)]
-struct ToldStubs {
-    stubs: BTreeMap<NodeName, NodeValues>,
-    /// The stubs and the patterns for which a step has shown that no request has come.
-    unused: BTreeSet<(NodeName, String)>,
-    /// The numbers of the consecutive steps that have set the last rules, unless those are in a background.
-    group: Option<RangeInclusive<u64>>,
+struct WatchedStubs(BTreeMap<NodeName, WatchedStub>);
+
+struct WatchedStub {
+    values: NodeValues,
+    /// Whether a step of the scenario itself may have set a fault, rather than a background.
+    has_own_fault: bool,
+    absences: Vec<AssertedAbsence>,
 }
 
 #[async_trait]
-impl Extension for ToldStubs {
+impl Extension for WatchedStubs {
     async fn finish(&mut self, ending: &Ending) {
-        for (name, values) in std::mem::take(&mut self.stubs) {
-            // A stub that is down has an outage of its own.
-            let client = values.client(&name).ok();
-            let running = client.filter(|it| ending.steps_passed && it.node().state.is_running());
-            let Some(stub) = running.as_ref().and_then(StubClient::of) else {
-                continue;
-            };
-            let is_unexpected =
-                |it: &&UnmetRule| !self.unused.contains(&(name.clone(), it.rule.like.clone()));
-            let problems = match stub.unmet_rules().await {
-                Ok(unmet) => unmet
-                    .iter()
-                    .filter(is_unexpected)
-                    .map(|it| describe(&name, it))
-                    .collect(),
+        if !ending.steps_passed {
+            return;
+        }
+        for (name, stub) in std::mem::take(&mut self.0) {
+            let problems = match stub.unmet_rules(&name).await {
+                Ok(unmet) => unmet.iter().map(|it| describe(&name, it)).collect(),
                 Err(error) => vec![format!(
-                    "cannot ask {name} whether its errors and delays have met a request: {}",
-                    readable::in_one_line(&error)
+                    "cannot ask {name} whether it has served its errors and delays: {error}"
                 )],
             };
             for problem in problems {
@@ -56,45 +43,99 @@ impl Extension for ToldStubs {
     }
 }
 
-/// If `request` sets a rule on a stub, returns its form that makes the stub watch the effect of that rule.
+impl WatchedStub {
+    async fn unmet_rules(&self, name: &NodeName) -> StepResult<Vec<UnmetRule>> {
+        let state = self.values.client(name)?.node().state.clone();
+        // The record outlasts an outage, but only a running stub can report it.
+        let cluster = self.values.cluster();
+        match state {
+            NodeState::Stopped if self.has_own_fault => drop(cluster.start(name).await?),
+            NodeState::Paused if self.has_own_fault => cluster.resume(name).await?,
+            _ if !state.is_running() && !self.has_own_fault => return Ok(Vec::new()),
+            _ => {}
+        }
+        match StubClient::of(&self.values.client(name)?) {
+            Some(stub) => Ok(stub.unmet_rules(&self.absences).await?),
+            None => Ok(Vec::new()),
+        }
+    }
+}
+
+/// Notes that the current step sets a rule on `stub`. Returns the step number for that rule, which
+/// is 0 in a background.
+pub(super) fn watch_rules(
+    world: &mut TrellisWorld,
+    stub: &NodeName,
+    may_be_fault: bool,
+) -> StepResult<u64> {
+    let step = step_number(world);
+    if may_be_fault {
+        let values = world.values()?.of_node(stub).clone();
+        let stubs = &mut world.extension_mut::<WatchedStubs>().0;
+        let watched = stubs.entry(stub.clone()).or_insert_with(|| WatchedStub {
+            values,
+            has_own_fault: false,
+            absences: Vec::new(),
+        });
+        watched.has_own_fault |= step > 0;
+    }
+    Ok(step)
+}
+
+/// If `request` may set a rule on a stub, returns its form that makes the stub watch the effect of that rule.
 pub(in crate::phrases::values) fn as_rule_of_step(
     world: &mut TrellisWorld,
     client: &NodeClient,
     request: &Request,
 ) -> StepResult<Option<Request>> {
-    if request.text() != SET_RULE || StubClient::of(client).is_none() {
-        return Ok(None);
+    let marked = StubClient::of(client)
+        .and_then(|stub| stub.mark_control_request(request, step_number(world)));
+    if marked.is_some() {
+        watch_rules(world, client.node().name(), true)?;
     }
-    let name = client.node().name();
-    let values = world.values()?.of_node(name).clone();
+    Ok(marked)
+}
+
+/// Notes the assertion that `stub` has received none of the requests in `selection`, so that an
+/// earlier fault for those requests need not be served.
+pub(super) fn expect_no_request(
+    world: &mut TrellisWorld,
+    stub: &NodeName,
+    selection: StubSelection,
+) {
+    let step = step_number(world);
+    if let Some(watched) = world.extension_mut::<WatchedStubs>().0.get_mut(stub) {
+        watched.absences.push(AssertedAbsence { selection, step });
+    }
+}
+
+fn step_number(world: &TrellisWorld) -> u64 {
     let step = world.attempt.steps.begun;
-    let is_in_background = step <= world.attempt.plan.background_steps;
-    let told = world.extension_mut::<ToldStubs>();
-    told.stubs.insert(name.clone(), values);
-    let continued = told.group.take().filter(|it| step <= it.end() + 1);
-    let first = continued.map_or(step, |it| *it.start());
-    told.group = (!is_in_background).then_some(first..=step);
-    let group = told.group.as_ref().map_or(0, |it| *it.start());
-    let header = (STEP_HEADER.to_owned(), group.to_string());
-    Ok(Some(request.clone().with_headers([header].into())))
+    if step <= world.attempt.plan.background_steps {
+        return 0;
+    }
+    step
 }
 
-/// Notes the claim that `stub` has received no request `like` this, so that a rule for those needs no effect.
-pub(super) fn expect_no_request(world: &mut TrellisWorld, stub: &NodeName, like: &str) {
-    let told = world.extension_mut::<ToldStubs>();
-    told.unused.insert((stub.clone(), like.to_owned()));
-}
-
-fn describe(stub: &NodeName, UnmetRule { rule, missed }: &UnmetRule) -> String {
-    let having = rule.having.as_ref().map(|it| format!(" having {it}"));
-    let requests = rule.like.clone() + &having.unwrap_or_default();
-    let fault = match rule.status {
-        400.. => format!("status {}", rule.status),
+fn describe(stub: &NodeName, unmet: &UnmetRule) -> String {
+    let requests = unmet.rule.selection();
+    let fault = match unmet.rule.status {
+        status @ 400.. => format!("status {status}"),
         _ => "delay".to_owned(),
     };
+    let problem = format!(
+        "{stub} never served the {fault} for {requests}, so the scenario has not tested it"
+    );
+    if let Some(other) = &unmet.hidden_by {
+        return format!(
+            "{problem}\na request matched it, but got the response for {other}\nthe last matching step applies, so set the general response first and the exception after it"
+        );
+    }
+    let received = match &unmet.missed[..] {
+        [] => "no request".to_owned(),
+        missed => missed.join(", "),
+    };
     format!(
-        "the {fault} of {stub} for {requests} has met no request, so it has had no effect\nmeanwhile, it has received {}\ncorrect the step or remove it; if you expect no such request, claim `{stub} has received exactly 0 requests for {}`",
-        missed.join(", "),
-        rule.like
+        "{problem}\nafter that step, {stub} received {received}\ncorrect the step, or move it to the Background; if you expect no such request, assert `{stub} has received exactly 0 requests for {requests} within 1 second`"
     )
 }
