@@ -26,7 +26,7 @@ services:
     environment:
       PROJECTION_NATS_URL: nats://nats:4222
       PROJECTION_STREAM: ${PROJECTION_STREAM:-EVENTS}
-    # To this machine only, because no token is needed.
+    # To this machine only, because queries need no token.
     ports: ["127.0.0.1:8090:8090"]
     volumes:
       - views:/data

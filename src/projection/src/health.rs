@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use crate::{
+    http::TokenFile,
     node::{GenerationStatus, NodeState, NodeStatus, Role},
     settings::Settings,
     shards::ShardSet,
@@ -110,6 +111,9 @@ pub struct Info {
     pub stream: String,
     /// The types of views, with the hashes of their programs.
     pub projections: BTreeMap<String, String>,
+    /// Where the token for decisions is, if the node has generated it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token_file: Option<TokenFile>,
 }
 
 /// The health of a node.

@@ -2,6 +2,7 @@
 //!
 //! `/health`, `/ready`, `/info`, `/status`, `/metrics` and the page at `/` are open (see `status`).
 //! Queries need the token of a tenant (see `queries`), everything else the token of the operator (see `operations`).
+//! Decisions need a token even if the settings have none (see `token_file`).
 
 mod access;
 mod error;
@@ -9,6 +10,7 @@ mod operations;
 mod peers;
 mod queries;
 mod status;
+mod token_file;
 
 use std::{io, net::SocketAddr, sync::Arc};
 
@@ -18,8 +20,8 @@ use tokio::{net::TcpListener, sync::Semaphore};
 use tokio_util::sync::CancellationToken;
 
 use self::access::Access;
-pub use self::{error::ApiError, operations::Quarantined};
-use crate::{health::Health, node::Node};
+pub use self::{error::ApiError, operations::Quarantined, token_file::TokenFile};
+use crate::{health::Health, node::Node, settings::Settings};
 
 /// How many queries read at the same time.
 const READERS_MAX: usize = 8;
@@ -44,16 +46,22 @@ pub struct Api {
     node: Arc<Node>,
     pub(crate) health: Arc<Health>,
     access: Arc<Access>,
+    /// The generated token, if the settings have no `operator_token`.
+    token_file: Option<Arc<TokenFile>>,
     readers: Arc<Semaphore>,
     client: reqwest::Client,
 }
 
 impl Api {
     /// The interface of `node`, with the tokens and limits of its settings.
+    ///
+    /// Without an `operator_token`, it writes a token for decisions into the storage folder.
     pub fn new(node: Arc<Node>) -> Self {
+        let (token_file, generated) = generate_token(&node.settings).unzip();
         Self {
             health: Arc::new(Health::new(&node.settings, node.status())),
-            access: Arc::new(Access::of(&node.settings)),
+            access: Arc::new(Access::new(&node.settings, generated.as_deref())),
+            token_file: token_file.map(Arc::new),
             readers: Arc::new(Semaphore::new(READERS_MAX)),
             client: node_http::client(),
             node,
@@ -67,12 +75,24 @@ impl Api {
             .merge(operations::routes(&self))
             .fallback(async |uri: Uri| ApiError::not_found(format!("unknown path {}", uri.path())))
             .with_state(self);
-        let router = router.into_make_service_with_connect_info::<std::net::SocketAddr>();
         let served = axum::serve(listener, router).with_graceful_shutdown(stop.cancelled_owned());
         if let Err(error) = served.await {
             tracing::error!(%error, "the HTTP server ended");
         }
     }
+}
+
+/// The token for decisions, unless `settings` have one. A node that cannot write the file, as on a
+/// full disk, still serves its views.
+fn generate_token(settings: &Settings) -> Option<(TokenFile, String)> {
+    if settings.operator_token.is_some() {
+        return None;
+    }
+    TokenFile::open_or_create(&settings.storage_path)
+        .inspect_err(|error| {
+            tracing::error!(%error, "cannot write a token into storage_path, so decisions are refused; set operator_token");
+        })
+        .ok()
 }
 
 #[cfg(test)]

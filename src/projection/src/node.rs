@@ -28,6 +28,7 @@ use tokio::{
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
+pub(crate) use self::members::MEMBER_PREFIX;
 pub use self::{
     members::{Held, Member, Members, Route},
     status::{GenerationStatus, NodeState, NodeStatus, Role},
@@ -119,7 +120,7 @@ impl Node {
             Arc::clone(&changed),
         );
         let node = Arc::new(Self {
-            bucket: Bucket::new(stream.context.clone(), &settings.group),
+            bucket: Bucket::new(stream.clone(), settings),
             settings: settings.clone(),
             manifest,
             metrics,
@@ -197,6 +198,13 @@ impl Node {
     async fn store_decision(&self, decision: &Decision) -> Result<ViewPlan, DecisionError> {
         let view_type = decision.projection();
         let declared = self.manifest.find(view_type.as_str());
+        // A rebuild is how an operator confirms that the stream or the subjects have changed.
+        if matches!(decision, Decision::Rebuild { .. })
+            && declared.is_some()
+            && self.bucket.refusal().is_some()
+        {
+            self.bucket.change_source(&self.key()).await?;
+        }
         let mut entries = self.bucket.entries();
         loop {
             entries.borrow_and_update();

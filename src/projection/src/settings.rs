@@ -88,7 +88,7 @@ pub struct Settings {
     pub query_timeout: Duration,
     /// Tokens of queries with their tenants. If there are any, every query needs one.
     pub query_tokens: Tokens,
-    /// The token of operators. Without it, a node with `query_tokens` accepts no operator.
+    /// The token of operators. Without it, the node writes a token for decisions into `storage_path`.
     pub operator_token: Option<Secret>,
     /// How many events a ready node may be behind; no limit by default.
     #[serde(deserialize_with = "read::optional")]

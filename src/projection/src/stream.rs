@@ -254,7 +254,7 @@ impl StreamClient {
         }
     }
 
-    async fn stream(&self) -> Result<Stream, StreamError> {
+    pub(crate) async fn stream(&self) -> Result<Stream, StreamError> {
         let found = self.context.get_stream(&self.stream).await;
         found.map_err(|error| match error.kind() {
             GetStreamErrorKind::JetStream(found)

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::Outcome;
 use crate::{
     decisions::{Decision, ViewPlan},
-    health::Report,
+    health::{Info, Report},
     http::Quarantined,
     node::{Role, Verified},
     query::Answer,
@@ -29,7 +29,7 @@ pub(super) struct Target {
         default_value = "http://127.0.0.1:8090"
     )]
     url: NodeUrl,
-    /// The token of the operator, or for queries that of a tenant.
+    /// The token of the operator, or for queries that of a tenant. Without it, a decision uses the token that a node on this machine has written into its storage folder.
     #[arg(
         long,
         global = true,
@@ -140,9 +140,31 @@ impl Target {
         })
     }
 
+    /// The token for a decision: the given one, or else the one that the node has generated.
+    async fn decision_token(&self) -> Result<Option<String>, Box<dyn Error>> {
+        if self.token.as_ref().is_some_and(|token| !token.is_empty()) {
+            return Ok(self.token.clone());
+        }
+        let info: Info = self.send(Method::GET, "/info", None).await?;
+        let Some(file) = info.token_file else {
+            return Ok(None);
+        };
+        let token = file.read().map_err(|error| {
+            format!(
+                "cannot read the token for decisions from {}: {error}; run this command on the machine of the node and as its user, or pass the token with --token",
+                file.path().display()
+            )
+        })?;
+        Ok(Some(token))
+    }
+
     async fn decide(&self, decision: Decision) -> Outcome {
         let body = serde_json::to_value(&decision)?;
-        let plan: ViewPlan = self
+        let target = Self {
+            url: self.url.clone(),
+            token: self.decision_token().await?,
+        };
+        let plan: ViewPlan = target
             .send(Method::POST, "/v1/decisions", Some(&body))
             .await?;
         let name = decision.projection();

@@ -1,6 +1,7 @@
 //! The key-value bucket of a group: followed by a watcher, and written by compare-and-set.
 //!
 //! The key `format` has the version of its entries; a bucket without it has version 1. A node neither writes to nor follows a bucket of another version.
+//! Nor does it use a bucket whose key `source` names other events than it reads.
 
 use std::{
     collections::BTreeMap,
@@ -8,7 +9,6 @@ use std::{
 };
 
 use async_nats::jetstream::{
-    Context,
     context::KeyValueErrorKind,
     kv::{self, Operation, Store, UpdateErrorKind},
     stream::{Config, DiscardPolicy},
@@ -18,11 +18,16 @@ use futures::StreamExt;
 use serde::Serialize;
 use tokio::{sync::watch, time::sleep};
 
-use crate::stream::StreamError;
+use super::source::GroupSource;
+use crate::{
+    settings::Settings,
+    stream::{StreamClient, StreamError},
+};
 
 const FORMAT_KEY: &str = "format";
 /// The version of the entries.
 const FORMAT: &[u8] = b"1";
+const SOURCE_KEY: &str = "source";
 
 /// The entries of the bucket by their keys.
 pub(crate) type Entries = BTreeMap<String, Entry>;
@@ -39,8 +44,10 @@ pub(crate) struct Entry {
 /// The bucket of a group. Clones share the watcher.
 #[derive(Clone)]
 pub(crate) struct Bucket {
-    context: Context,
+    stream: StreamClient,
     name: String,
+    /// What this node reads, and so what its group must read.
+    source: GroupSource,
     entries: watch::Sender<Entries>,
     /// When the bucket was created that was opened last, in nanoseconds since 1970.
     created: watch::Sender<i128>,
@@ -49,10 +56,11 @@ pub(crate) struct Bucket {
 }
 
 impl Bucket {
-    pub(crate) fn new(context: Context, name: &str) -> Self {
+    pub(crate) fn new(stream: StreamClient, settings: &Settings) -> Self {
         Self {
-            context,
-            name: name.to_owned(),
+            stream,
+            name: settings.group.clone(),
+            source: GroupSource::new(settings),
             entries: watch::Sender::default(),
             created: watch::Sender::default(),
             refusal: watch::Sender::default(),
@@ -64,16 +72,17 @@ impl Bucket {
         self.entries.subscribe()
     }
 
-    /// The reason and the remedy, if the bucket has another format.
+    /// The reason and the remedy, if the bucket has another format or another source.
     pub(crate) fn refusal(&self) -> Option<String> {
         let entries = self.entries.borrow();
-        let seen = entries
-            .get(FORMAT_KEY)
-            .and_then(|it| self.refuse(&it.value));
-        seen.or_else(|| self.refusal.borrow().clone())
+        let value = |key| entries.get(key).map(|entry: &Entry| &entry.value);
+        value(FORMAT_KEY)
+            .and_then(|format| self.refuse_format(format))
+            .or_else(|| self.refuse_source(value(SOURCE_KEY)?))
+            .or_else(|| self.refusal.borrow().clone())
     }
 
-    fn refuse(&self, format: &[u8]) -> Option<String> {
+    fn refuse_format(&self, format: &[u8]) -> Option<String> {
         (format != FORMAT).then(|| {
             format!(
                 "the bucket {} has the unsupported format {}; run the release that wrote it, or set another group",
@@ -83,11 +92,80 @@ impl Bucket {
         })
     }
 
-    /// Refuses a bucket of another format, and marks one that has no marker.
-    async fn check_format(&self, store: &Store) -> Result<(), StreamError> {
-        let found = store.get(FORMAT_KEY).await;
-        let found = found.map_err(|error| StreamError::server("return a key", error))?;
-        let refusal = found.as_ref().and_then(|format| self.refuse(format));
+    fn refuse_source(&self, recorded: &[u8]) -> Option<String> {
+        let recorded = match serde_json::from_slice::<GroupSource>(recorded) {
+            Ok(recorded) if recorded == self.source => return None,
+            Ok(recorded) => recorded.to_string(),
+            Err(_) => String::from_utf8_lossy(recorded).into_owned(),
+        };
+        Some(format!(
+            "the group {} reads {recorded}, but this node is set to read {}; if this is a separate deployment, set another group; to change what the whole group reads, update the settings of its nodes, and send projection rebuild to one of them",
+            self.name, self.source
+        ))
+    }
+
+    /// Why the source of the group keeps this node out. Records the source if the bucket has none.
+    async fn check_source(&self, store: &Store) -> Result<Option<String>, StreamError> {
+        loop {
+            let entry = store.entry(SOURCE_KEY).await;
+            let revision =
+                match entry.map_err(|error| StreamError::server("return a key", error))? {
+                    Some(entry) if entry.operation == Operation::Put => {
+                        return Ok(self.refuse_source(&entry.value));
+                    }
+                    deleted => deleted.map_or(0, |entry| entry.revision),
+                };
+            let source = match self.initial_source(store).await {
+                Err(missing @ StreamError::Missing { .. }) => return Ok(Some(missing.to_string())),
+                source => source?,
+            };
+            match store.update(SOURCE_KEY, encode(&source), revision).await {
+                Ok(_) => return Ok(self.refuse_source(&encode(&source))),
+                // Another node was first, so its source counts.
+                Err(error) if error.kind() == UpdateErrorKind::WrongLastRevision => {}
+                Err(error) => return Err(StreamError::server("store a key", error)),
+            }
+        }
+    }
+
+    /// The source for a bucket that has none: that of its members, or else that of this node.
+    async fn initial_source(&self, store: &Store) -> Result<GroupSource, StreamError> {
+        if store.stream.cached_info().state.messages > 0 {
+            let mut in_use = GroupSource::find_in_use(&self.stream.context, store).await;
+            if !in_use.contains(&self.source)
+                && let Some(source) = in_use.pop()
+            {
+                return Ok(source);
+            }
+        }
+        // A misspelt stream must not reserve the group.
+        self.stream.stream().await?;
+        Ok(self.source.clone())
+    }
+
+    /// Makes the source of this node that of the group, if the bucket has its announcement `key`.
+    ///
+    /// A node of another deployment was never let in, so it has no announcement and changes nothing.
+    pub(crate) async fn change_source(&self, key: &str) -> Result<(), StreamError> {
+        let store = self.open_unchecked().await?;
+        let format = get(&store, FORMAT_KEY).await?;
+        let is_known_format = format.is_none_or(|format| format == FORMAT);
+        if is_known_format && get(&store, key).await?.is_some() {
+            self.stream.stream().await?;
+            let stored = store.put(SOURCE_KEY, encode(&self.source)).await;
+            stored.map_err(|error| StreamError::server("store a key", error))?;
+            tracing::info!(source = %self.source, "changed what the group reads");
+        }
+        Ok(())
+    }
+
+    /// Refuses a bucket of another format or another source, and adds the markers that it lacks.
+    async fn check(&self, store: &Store) -> Result<(), StreamError> {
+        let found = get(store, FORMAT_KEY).await?;
+        let refusal = match found.as_ref().and_then(|format| self.refuse_format(format)) {
+            None => self.check_source(store).await?,
+            refusal => refusal,
+        };
         self.refusal.send_replace(refusal.clone());
         if let Some(refusal) = refusal {
             return Err(StreamError::server("provide a usable bucket", refusal));
@@ -142,7 +220,13 @@ impl Bucket {
     }
 
     async fn open(&self) -> Result<Store, StreamError> {
-        let store = match self.context.get_key_value(&self.name).await {
+        let store = self.open_unchecked().await?;
+        Box::pin(self.check(&store)).await?;
+        Ok(store)
+    }
+
+    async fn open_unchecked(&self) -> Result<Store, StreamError> {
+        let store = match self.stream.context.get_key_value(&self.name).await {
             Ok(store) => store,
             Err(error) if error.kind() == KeyValueErrorKind::GetBucket => self.create().await?,
             Err(error) => return Err(StreamError::server("open the bucket", error)),
@@ -150,7 +234,6 @@ impl Bucket {
         let created = created(&store);
         self.created
             .send_if_modified(|known| std::mem::replace(known, created) != created);
-        self.check_format(&store).await?;
         Ok(store)
     }
 
@@ -168,9 +251,9 @@ impl Bucket {
             allow_direct: true,
             ..Config::default()
         };
-        let created = self.context.create_stream(config).await;
+        let created = self.stream.context.create_stream(config).await;
         // Another node may have created it first, or an operator with more replicas.
-        match (self.context.get_key_value(name).await, created) {
+        match (self.stream.context.get_key_value(name).await, created) {
             (Ok(store), _) => Ok(store),
             (Err(_), Err(error)) => Err(StreamError::server("create the bucket", error)),
             (Err(error), Ok(_)) => Err(StreamError::server("open the bucket", error)),
@@ -217,6 +300,11 @@ impl Bucket {
         });
         Ok(())
     }
+}
+
+async fn get(store: &Store, key: &str) -> Result<Option<Bytes>, StreamError> {
+    let value = store.get(key).await;
+    value.map_err(|error| StreamError::server("return a key", error))
 }
 
 fn created(store: &Store) -> i128 {

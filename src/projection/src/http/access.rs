@@ -1,6 +1,6 @@
 //! Access: the tokens of tenants and of the operator.
 
-use std::{collections::BTreeMap, net::IpAddr};
+use std::collections::BTreeMap;
 
 use axum::http::{HeaderMap, StatusCode, header};
 use sha2::{Digest, Sha256};
@@ -17,11 +17,14 @@ pub(super) struct Access {
     /// The tenant of requests without a token; `None` if they are refused.
     open: Option<TenantId>,
     operator: Option<Hash>,
+    /// The token in the storage folder. Other nodes do not know it, so it is only for decisions,
+    /// which are never forwarded.
+    generated: Option<Hash>,
 }
 
 impl Access {
-    /// Uses the tokens of `settings`. Without any, and with one tenant only, everything is open.
-    pub(super) fn of(settings: &Settings) -> Self {
+    /// Uses the tokens of `settings`. Without any, and with one tenant only, everything but decisions is open.
+    pub(super) fn new(settings: &Settings, generated: Option<&str>) -> Self {
         let tenants = settings.query_tokens.0.iter();
         let is_open = settings.query_tokens.0.is_empty() && !settings.multi_tenant;
         let operator = settings.operator_token.as_ref();
@@ -31,6 +34,7 @@ impl Access {
                 .collect(),
             open: is_open.then(|| settings.default_tenant.clone()),
             operator: operator.map(|token| hash(&token.0)),
+            generated: generated.map(hash),
         }
     }
 
@@ -58,14 +62,18 @@ impl Access {
         }
     }
 
-    /// Checks that the operator at `peer` may decide. A decision can drop events, so an open node takes it only from its own machine.
-    pub(super) fn decider(&self, peer: IpAddr) -> Result<(), ApiError> {
-        if self.operator.is_some() || peer.to_canonical().is_loopback() {
-            return Ok(());
+    /// Checks that a request may make a decision. That can drop events, so it always needs a token.
+    pub(super) fn decider(&self, headers: &HeaderMap) -> Result<(), ApiError> {
+        match self.generated {
+            _ if self.operator.is_some() => self.operator(headers),
+            Some(generated) if token(headers).is_ok_and(|token| token == generated) => Ok(()),
+            Some(_) => Err(refused(
+                "a decision needs the token in the file operator-token in the storage_path of the node; send it as Authorization: Bearer TOKEN, or set operator_token",
+            )),
+            None => Err(refused(
+                "this node could not write a token for decisions; see its log, or set operator_token",
+            )),
         }
-        Err(refused(
-            "without operator_token, this node takes decisions only from the loopback address",
-        ))
     }
 }
 
@@ -77,6 +85,7 @@ fn token(headers: &HeaderMap) -> Result<Hash, ApiError> {
     let header = headers.get(header::AUTHORIZATION);
     let token = header.and_then(|header| header.to_str().ok()?.strip_prefix("Bearer "));
     token
+        .filter(|token| !token.is_empty())
         .map(hash)
         .ok_or_else(|| refused("send a token as Authorization: Bearer TOKEN"))
 }
@@ -93,11 +102,12 @@ mod tests {
     fn access(operator: Option<&str>, tenants: &[&str]) -> Access {
         let tokens = tenants.iter();
         let tokens = tokens.map(|tenant| (format!("of-{tenant}"), (*tenant).into()));
-        Access::of(&Settings {
+        let settings = Settings {
             operator_token: operator.map(|token| Secret(token.into())),
             query_tokens: Tokens(tokens.collect()),
             ..Settings::default()
-        })
+        };
+        Access::new(&settings, None)
     }
 
     fn headers(token: &str) -> HeaderMap {
@@ -119,24 +129,20 @@ mod tests {
     #[test]
     fn without_tokens_one_tenant_is_open_and_several_are_closed() {
         assert!(access(None, &[]).tenant(&HeaderMap::new()).is_ok());
-        let several = Access::of(&Settings {
+        let settings = Settings {
             multi_tenant: true,
             ..Settings::default()
-        });
+        };
+        let several = Access::new(&settings, None);
         assert!(several.tenant(&HeaderMap::new()).is_err());
         assert!(several.operator(&HeaderMap::new()).is_err());
     }
 
     #[test]
-    fn without_a_token_only_the_own_machine_decides() {
-        for (peer, is_own) in [
-            ("127.0.0.1", true),
-            ("::ffff:127.0.0.1", true),
-            ("192.0.2.1", false),
-        ] {
-            let peer = peer.parse().unwrap();
-            assert_eq!(access(None, &[]).decider(peer).is_ok(), is_own);
-            assert!(access(Some("secret"), &[]).decider(peer).is_ok());
+    fn a_node_without_a_usable_token_refuses_all_decisions() {
+        for access in [access(None, &[]), access(Some(""), &[])] {
+            assert!(access.decider(&HeaderMap::new()).is_err());
+            assert!(access.decider(&headers("")).is_err());
         }
     }
 

@@ -1,10 +1,10 @@
 //! The operator endpoints. Any node answers for the whole cluster.
 
-use std::{collections::BTreeMap, net::SocketAddr};
+use std::collections::BTreeMap;
 
 use axum::{
     Json, Router,
-    extract::{ConnectInfo, Path, Request, State},
+    extract::{Path, Request, State},
     http::{HeaderMap, Method},
     middleware::{self, Next},
     response::Response,
@@ -36,13 +36,25 @@ pub struct Quarantined {
 }
 
 pub(super) fn routes(api: &Api) -> Router<Api> {
+    let decisions = Router::new()
+        .route("/v1/decisions", post(decide))
+        .route_layer(middleware::from_fn_with_state(api.clone(), guard_decision));
     Router::new()
         .route("/v1/nodes", get(nodes))
         .route("/v1/projections", get(projections))
-        .route("/v1/decisions", post(decide))
         .route("/v1/quarantine/{view_type}", get(quarantine))
         .route("/v1/verify/{view_type}", post(verify))
         .route_layer(middleware::from_fn_with_state(api.clone(), guard))
+        .merge(decisions)
+}
+
+async fn guard_decision(
+    State(api): State<Api>,
+    request: Request,
+    next: Next,
+) -> Result<Response, ApiError> {
+    api.access.decider(request.headers())?;
+    Ok(next.run(request).await)
 }
 
 async fn guard(State(api): State<Api>, request: Request, next: Next) -> Result<Response, ApiError> {
@@ -61,10 +73,8 @@ async fn projections(State(api): State<Api>) -> Json<BTreeMap<ViewType, ViewPlan
 
 async fn decide(
     State(api): State<Api>,
-    ConnectInfo(peer): ConnectInfo<SocketAddr>,
     Json(decision): Json<Decision>,
 ) -> Result<Json<ViewPlan>, ApiError> {
-    api.access.decider(peer.ip())?;
     Ok(Json(api.node.decide(decision).await?))
 }
 

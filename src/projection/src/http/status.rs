@@ -53,6 +53,7 @@ async fn info(State(api): State<Api>) -> Json<Info> {
         commit: COMMIT.to_owned(),
         stream: api.node.settings.stream.clone(),
         projections: hashes.collect(),
+        token_file: api.token_file.as_deref().cloned(),
     })
 }
 

@@ -17,7 +17,7 @@ const SILENT_MAX: Duration = Duration::from_secs(10);
 /// How long after its last announcement the entry of a node is removed.
 pub(super) const PRUNED_AFTER: Duration = Duration::from_hours(1);
 
-pub(super) const MEMBER_PREFIX: &str = "node.";
+pub(crate) const MEMBER_PREFIX: &str = "node.";
 
 /// The announcement of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -108,6 +108,10 @@ impl Node {
 
     /// The live members, with this node.
     pub(super) fn live_members(&self) -> Members {
+        // The other nodes may have moved to another stream, so their views are not ours.
+        if self.bucket.refusal().is_some() {
+            return [(self.id().to_owned(), self.announcement())].into();
+        }
         let entries = self.bucket.entries();
         let entries = entries.borrow();
         let alive = entries.iter().filter_map(|(key, entry)| {

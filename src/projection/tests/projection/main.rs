@@ -8,6 +8,7 @@ mod running;
 mod command;
 mod credentials;
 mod deploy;
+mod deployments;
 mod disk;
 mod generations;
 mod http;
@@ -18,5 +19,6 @@ mod quarantine;
 mod store_errors;
 mod stored;
 mod stream;
+mod tokens;
 #[cfg(feature = "wasm")]
 mod wasm;
