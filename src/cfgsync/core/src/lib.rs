@@ -35,7 +35,9 @@ pub use format::{Version, from_yaml};
 pub use payload::{NodeArtifactsPayload, SCHEMA_VERSION};
 pub use registration::{MetadataError, NodeRegistration, RegistrationPayload};
 #[cfg(feature = "server")]
-pub use server::{CfgsyncServerState, ServerLimits, build_cfgsync_router, listen, serve_cfgsync};
+pub use server::{
+    CfgsyncServerState, ServerLimits, UnprotectedError, build_cfgsync_router, listen, serve_cfgsync,
+};
 pub use snapshot::RegistrationSnapshot;
 pub use source::{
     ConfigResolution, DynCfgsyncError, NodeConfigSource, NotReady, RegisterError, RegisterOutcome,

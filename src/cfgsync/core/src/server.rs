@@ -12,4 +12,4 @@ mod state;
 pub use limits::ServerLimits;
 pub use listener::listen;
 pub use router::build_cfgsync_router;
-pub use state::{CfgsyncServerState, serve_cfgsync};
+pub use state::{CfgsyncServerState, UnprotectedError, serve_cfgsync};

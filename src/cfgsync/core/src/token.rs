@@ -29,6 +29,11 @@ impl BearerToken {
         Ok(value)
     }
 
+    #[cfg(feature = "server")]
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Compares in constant time, so that a token cannot be guessed byte by byte.
     #[cfg(feature = "server")]
     pub(crate) fn matches(&self, given: &[u8]) -> bool {

@@ -42,7 +42,7 @@ const EXIT_SIGNAL: u8 = 128;
 
 /// Serves the files of a bundle to its nodes.
 ///
-/// If CFGSYNC_TOKEN or CFGSYNC_TOKEN_FILE is set, clients need the same token.
+/// If CFGSYNC_TOKEN or CFGSYNC_TOKEN_FILE is set, clients need the same token. An address other than loopback needs a token, or --public.
 ///
 /// Exit code: 0 ended by SIGINT or SIGTERM, 1 cannot serve, 2 invalid arguments, configuration or bundle.
 #[derive(Debug, Parser)]
@@ -57,8 +57,11 @@ struct ServerArguments {
     /// Address to listen on; with port 0 the system chooses one.
     #[arg(long, default_value = "127.0.0.1:4400")]
     listen: SocketAddr,
+    /// The files contain no secrets, so any address may serve them without a token.
+    #[arg(long)]
+    public: bool,
     /// YAML file that names the bundle, the address and the token file, instead of the arguments above.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["bundle", "wait_for_all", "listen"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["bundle", "wait_for_all", "listen", "public"])]
     config: Option<PathBuf>,
     /// Check the configuration, the bundle and the token, and exit without serving.
     #[arg(long)]
@@ -172,10 +175,13 @@ pub fn server_main() -> ExitCode {
 }
 
 fn load(arguments: &ServerArguments) -> Result<(SocketAddr, CfgsyncServerState), Box<dyn Error>> {
-    let (address, mut state, mut token) = if let Some(path) = &arguments.config {
+    let (address, mut state, has_token_file) = if let Some(path) = &arguments.config {
         let config = CfgsyncServerConfig::from_file(path)?;
-        let state = CfgsyncServerState::new(config.open()?);
-        (config.address(), state, config.token()?)
+        (
+            config.address(),
+            config.state()?,
+            config.token_file.is_some(),
+        )
     } else {
         let path = arguments.bundle.as_ref();
         let path = path.expect("clap requires it without a configuration");
@@ -183,15 +189,25 @@ fn load(arguments: &ServerArguments) -> Result<(SocketAddr, CfgsyncServerState),
         if arguments.wait_for_all {
             bundle = bundle.wait_for_all();
         }
-        let state = CfgsyncServerState::for_deployment(bundle);
-        (arguments.listen, state, None)
+        let mut state = CfgsyncServerState::for_deployment(bundle);
+        if arguments.public {
+            state = state.with_public_files();
+        }
+        (arguments.listen, state, false)
     };
-    if token.is_none() {
-        token = token_from_env()?;
-    }
-    if let Some(token) = token {
+    if !has_token_file && let Some(token) = token_from_env()? {
         state = state.with_bearer_token(token);
     }
+    state.check_address(address).map_err(|error| {
+        let public = if arguments.config.is_some() {
+            "add `public: true` to the configuration"
+        } else {
+            "pass --public"
+        };
+        format!(
+            "{error}; set {TOKEN} for the server and its clients, or {public} if no file is secret"
+        )
+    })?;
     Ok((address, state))
 }
 

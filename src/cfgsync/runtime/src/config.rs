@@ -10,8 +10,8 @@ use std::{
 };
 
 use cfgsync_core::{
-    BearerToken, BundleConfigSource, DeploymentSource, NodeArtifactsBundle,
-    NodeArtifactsBundleError, NodeConfigSource, Version, from_yaml,
+    BearerToken, BundleConfigSource, CfgsyncServerState, DeploymentSource, NodeArtifactsBundle,
+    NodeArtifactsBundleError, NodeConfigSource, UnprotectedError, Version, from_yaml,
 };
 use serde::Deserialize;
 use thiserror::Error;
@@ -23,7 +23,7 @@ use thiserror::Error;
 /// ```yaml
 /// port: 4400
 /// bind: 0.0.0.0          # 127.0.0.1 by default
-/// token_file: token.txt  # optional
+/// token_file: token.txt  # or `public: true`; loopback needs neither
 /// source:
 ///   kind: bundle         # or registration
 ///   bundle_path: bundle.yaml
@@ -38,6 +38,8 @@ pub struct CfgsyncServerConfig {
     pub port: u16,
     /// The file with the token, if clients must send one.
     pub token_file: Option<PathBuf>,
+    /// Whether the files may be served beyond loopback without a token.
+    pub public: bool,
     /// The files.
     pub source: CfgsyncServingMode,
 }
@@ -83,6 +85,9 @@ pub enum ServerConfigError {
     /// The bundle is not valid.
     #[error("cannot load the files to serve")]
     Bundle(#[from] NodeArtifactsBundleError),
+    /// Other machines could read the files without a token.
+    #[error("{0}; add `token_file` to the configuration, or `public: true` if no file is secret")]
+    Unprotected(UnprotectedError),
     /// The token file is empty.
     #[error("the token file {} is empty; write the token into it", path.display())]
     EmptyToken {
@@ -99,6 +104,8 @@ struct ReadConfig {
     port: u16,
     bind: Option<IpAddr>,
     token_file: Option<PathBuf>,
+    #[serde(default)]
+    public: bool,
     source: ReadSource,
 }
 
@@ -142,6 +149,7 @@ impl CfgsyncServerConfig {
             bind: config.bind.unwrap_or(IpAddr::V4(Ipv4Addr::LOCALHOST)),
             port: config.port,
             token_file: config.token_file.map(|file| folder.join(file)),
+            public: config.public,
             source,
         })
     }
@@ -163,6 +171,18 @@ impl CfgsyncServerConfig {
             "" => Err(ServerConfigError::EmptyToken { path: path.clone() }),
             token => Ok(Some(BearerToken::new(token))),
         }
+    }
+
+    /// The files with the access to them that this configuration describes.
+    pub(crate) fn state(&self) -> Result<CfgsyncServerState, ServerConfigError> {
+        let mut state = CfgsyncServerState::new(self.open()?);
+        if let Some(token) = self.token()? {
+            state = state.with_bearer_token(token);
+        }
+        if self.public {
+            state = state.with_public_files();
+        }
+        Ok(state)
     }
 
     /// Reads the files to serve.

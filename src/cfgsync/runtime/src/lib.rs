@@ -21,6 +21,8 @@
 //! # }
 //! ```
 //!
+//! Without a token, that server refuses any address other than loopback. If the files contain no secrets, call `with_public_files` instead of `with_bearer_token`.
+//!
 //! # Fetch the files in Rust
 //!
 //! This waits for up to five minutes, and writes the files:

@@ -40,16 +40,16 @@ pub enum ServeError {
 /// Serves what a configuration file names, until it is dropped.
 ///
 /// # Errors
-/// An invalid configuration, or a port that is in use.
+/// An invalid configuration, such as one with an address other than loopback and no token, or a port that is in use.
 ///
 /// # Cancel safety
 /// Dropping closes the listener, and closes each connection after its current request.
 pub async fn serve_cfgsync_from_config(config: impl AsRef<Path>) -> Result<(), ServeError> {
     let config = CfgsyncServerConfig::from_file(config)?;
-    let mut state = CfgsyncServerState::new(config.open()?);
-    if let Some(token) = config.token()? {
-        state = state.with_bearer_token(token);
-    }
+    let state = config.state()?;
+    state
+        .check_address(config.address())
+        .map_err(ServerConfigError::Unprotected)?;
     serve(config.address(), state).await
 }
 
@@ -74,7 +74,8 @@ pub async fn serve_snapshot_cfgsync(
 /// Serves the files that `deployment` makes, until it is dropped. With a `token`, clients must send it.
 ///
 /// # Errors
-/// A token with characters that a header cannot have.
+/// A token with characters that a header cannot have, or no token for an address other than loopback.
+/// To serve public files there, use [`cfgsync_core::serve_cfgsync`] with [`CfgsyncServerState::with_public_files`].
 pub async fn serve_cfgsync<D>(
     listener: TcpListener,
     deployment: D,

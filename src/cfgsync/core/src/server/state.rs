@@ -2,6 +2,7 @@
 
 use std::{
     fmt, io,
+    net::SocketAddr,
     pin::pin,
     sync::{
         Arc,
@@ -9,6 +10,7 @@ use std::{
     },
 };
 
+use thiserror::Error;
 use tokio::{net::TcpListener, sync::watch, time::timeout};
 use tracing::{info, warn};
 
@@ -20,6 +22,15 @@ use crate::{
 
 type NodeTokens = dyn Fn(&str) -> Option<BearerToken> + Send + Sync;
 
+/// A server without a token would give its files, which often include keys, to other machines.
+#[derive(Debug, Error)]
+#[error(
+    "refusing to serve on {address} without a token, because anyone who can reach that address could read all files"
+)]
+pub struct UnprotectedError {
+    address: SocketAddr,
+}
+
 /// A source with the limits and the token of its server. Clones share the source.
 #[derive(Clone)]
 #[must_use]
@@ -30,6 +41,8 @@ pub struct CfgsyncServerState {
     pub(super) limits: ServerLimits,
     pub(super) token: Option<BearerToken>,
     pub(super) node_tokens: Option<Arc<NodeTokens>>,
+    /// Whether the files may be served beyond loopback without a token.
+    is_public: bool,
     pub(super) held: Arc<AtomicUsize>,
     /// Its sender is dropped when the server shuts down; `None` for a router in another server.
     pub(super) running: Option<watch::Receiver<()>>,
@@ -44,6 +57,7 @@ impl CfgsyncServerState {
             limits: ServerLimits::default(),
             token: None,
             node_tokens: None,
+            is_public: false,
             held: Arc::default(),
             running: None,
         }
@@ -90,6 +104,25 @@ impl CfgsyncServerState {
         self
     }
 
+    /// The same source, whose files anyone may read. It needs no token, on any address.
+    pub fn with_public_files(mut self) -> Self {
+        self.is_public = true;
+        self
+    }
+
+    /// Checks that the files may be served on `address`. [`serve_cfgsync`] does this too.
+    ///
+    /// # Errors
+    /// The address is not a loopback address, there is no token, and the files are not public.
+    pub fn check_address(&self, address: SocketAddr) -> Result<(), UnprotectedError> {
+        let has_token =
+            self.node_tokens.is_some() || self.token.as_ref().is_some_and(|it| !it.is_empty());
+        if has_token || self.is_public || address.ip().to_canonical().is_loopback() {
+            return Ok(());
+        }
+        Err(UnprotectedError { address })
+    }
+
     /// How many requests are waiting for files.
     pub fn held(&self) -> usize {
         self.held.load(Ordering::Relaxed)
@@ -110,6 +143,7 @@ impl fmt::Debug for CfgsyncServerState {
 ///
 /// # Errors
 /// The listener has no address, or the token has characters that a header cannot have.
+/// An address other than loopback is an error too, unless `state` has a token or [public files](CfgsyncServerState::with_public_files).
 ///
 /// # Cancel safety
 /// Dropping closes the listener, and closes each connection after its current request.
@@ -120,6 +154,10 @@ pub async fn serve_cfgsync(
 ) -> io::Result<()> {
     state.token.as_ref().map(BearerToken::header).transpose()?;
     let address = listener.local_addr()?;
+    state.check_address(address).map_err(|error| {
+        let advice = "set a token, or call `CfgsyncServerState::with_public_files`";
+        io::Error::new(io::ErrorKind::InvalidInput, format!("{error}; {advice}"))
+    })?;
     let listener = LimitedListener::new(listener, state.limits.connections_max);
     let drain_within = state.limits.drain_within;
     let (sender, mut running) = watch::channel(());

@@ -2,5 +2,6 @@
 
 mod cfgsync_api;
 mod commands;
+mod exposure;
 mod http;
 mod output;
