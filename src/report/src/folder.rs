@@ -2,6 +2,7 @@
 //!
 //! A new run removes the oldest runs, except running ones, those with the latest failure of a scenario, those of later versions, and folders without the marker file.
 
+pub(crate) mod gitignore;
 pub(crate) mod masking;
 
 use std::{
@@ -73,11 +74,20 @@ impl RunFolder {
         };
         fs::create_dir_all(root).map_err(fail("create", root))?;
         let root = root.canonicalize().map_err(fail("find", root))?;
+        let latest = root.join(LATEST);
+        if latest.symlink_metadata().is_ok_and(|it| !it.is_symlink()) {
+            let problem = format!(
+                "Trellis needs the name {} for its link to the newest run; move what is there, or choose another folder with --out",
+                latest.display()
+            );
+            return Err(fail("create", &root)(io::Error::other(problem)));
+        }
         let id = create_new(&root).map_err(fail("create a folder in", &root))?;
         let path = root.join(&id);
         let marker = path.join(MARKER);
         let lock = File::create_new(&marker).map_err(fail("mark", &marker))?;
         lock.lock().map_err(fail("lock", &marker))?;
+        gitignore::hide_from_git(&path).map_err(fail("write a .gitignore for", &path))?;
         link_latest(&root, &id).map_err(fail("link to", &path))?;
         remove_oldest(&root);
         Ok(Self { id, path, lock })

@@ -32,6 +32,7 @@ pub use failure::{FailedStep, FailureReport, LogLine};
 pub use finding::{FaultFact, Finding};
 pub use folder::{
     RunFolder, RunFolderError,
+    gitignore::hide_from_git,
     masking::{has_secret_below, mask_below},
 };
 pub use history::{AttemptHistory, History, Span};

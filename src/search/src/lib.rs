@@ -86,8 +86,13 @@ pub async fn explore(
         .resume
         .iter()
         .try_for_each(|it| table::require_folder(it))?;
-    let fresh = || surroundings.out.join(format!("explore-{}", unique_name()));
-    let folder = arguments.resume.first().cloned().unwrap_or_else(fresh);
+    let folder = if let Some(resumed) = arguments.resume.first() {
+        resumed.clone()
+    } else {
+        let fresh = surroundings.out.join(format!("explore-{}", unique_name()));
+        trellis_report::hide_from_git(&fresh).map_err(error::cannot_write(&fresh))?;
+        fresh
+    };
     match &arguments.feature {
         Some(feature) if arguments.all => {
             Box::pin(series::explore_all(

@@ -233,7 +233,13 @@ impl JobPod {
         let mut archive = SyncIoBridge::new(tar.stdout().expect("it was requested"));
         let target = target.to_owned();
         let unpacked = tokio::task::spawn_blocking(move || {
-            tar::Archive::new(&mut archive).unpack(target)?;
+            for entry in tar::Archive::new(&mut archive).entries()? {
+                let mut entry = entry?;
+                // The target may be a folder of the user, with a file of that name.
+                if entry.path()? != Path::new("./.gitignore") {
+                    entry.unpack_in(&target)?;
+                }
+            }
             // The status follows the padding of the archive.
             std::io::copy(&mut archive, &mut std::io::sink())
         });

@@ -155,8 +155,12 @@ fn new_folder(out: &Path, original: &Path) -> Result<PathBuf, SearchError> {
     builder
         .prefix(&prefix)
         .permissions(Permissions::from_mode(0o700));
-    Ok(builder
+    let folder = builder
         .tempdir_in(&parent)
         .map_err(cannot_write(&parent))?
-        .keep())
+        .keep();
+    if !is_inside {
+        trellis_report::hide_from_git(&folder).map_err(cannot_write(&folder))?;
+    }
+    Ok(folder)
 }

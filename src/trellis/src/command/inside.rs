@@ -47,6 +47,9 @@ pub(super) fn run(run: &RemoteRun<'_>, arguments: &[OsString]) -> Result<ExitCod
         let print = |line: &str| print_progress(line);
         let code = job.run(Arc::clone(&ledger), &out, &stop, print).await;
         ledger.close()?;
+        if let Ok(fetched) = fs::read_link(out.join("latest")) {
+            trellis_report::hide_from_git(&out.join(fetched))?;
+        }
         Ok(code?.into())
     })?
 }

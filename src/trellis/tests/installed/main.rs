@@ -48,6 +48,7 @@ mod messages;
 mod node;
 mod observer;
 mod output;
+mod output_folder;
 mod overrides;
 mod own_phrases;
 mod page;
