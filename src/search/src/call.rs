@@ -52,20 +52,27 @@ impl Options {
                 "--app",
                 arguments.app.clone().or(variables.app).map(OsString::from),
             ),
+            ("--apps", variables.apps.map(OsString::from)),
             ("--on", variables.on.map(OsString::from)),
         ] {
             words.extend(value.into_iter().flat_map(|value| [option.into(), value]));
         }
         let images = variables.build_images;
         words.extend(images.map(|it| format!("--build-images={it}").into()));
+        words.extend(variables.keep.map(|it| format!("--keep={it}").into()));
         words.extend_from_slice(given);
         Ok(Self(words))
     }
 
     pub(crate) fn keep_all_runs(&self) -> bool {
-        self.0
-            .iter()
-            .any(|it| it == "--keep" || it == "--keep=true")
+        // The last one counts, so an option overrides the variable that precedes it.
+        let mut words = self.0.iter().rev();
+        let last = words.find_map(|word| match word.to_str()? {
+            "--keep" | "--keep=true" => Some(true),
+            "--keep=false" => Some(false),
+            _ => None,
+        });
+        last.unwrap_or(false)
     }
 }
 

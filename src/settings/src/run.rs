@@ -17,25 +17,31 @@ use url::Url;
 
 use crate::{Variables, deserialize_duration, process_variable};
 
-/// How features are run. Each setting is an option of the command line and a key of `[run]`; some are variables, too.
+/// How features are run. Each setting is an option of the command line, a variable, and a key of `[run]`.
 #[derive(Debug, Clone, Default, PartialEq, Args, Deserialize, JsonSchema)]
 #[command(next_help_heading = "Settings, also for [run] in trellis.toml")]
 #[serde(deny_unknown_fields, default)]
 pub struct RunSettings {
     /// Scenarios that run at the same time [default: 2 for each core, at most 16]
-    #[arg(short, long, visible_alias = "test-threads", value_name = "N")]
+    #[arg(
+        short,
+        long,
+        env = "TRELLIS_CONCURRENCY",
+        visible_alias = "test-threads",
+        value_name = "N"
+    )]
     pub concurrency: Option<NonZeroUsize>,
     /// Nodes that run at the same time [default: by cores and memory]
     #[arg(long, env = "TRELLIS_NODES", value_name = "N")]
     pub nodes: Option<NonZeroUsize>,
     /// Starts no more scenarios after the first failure
-    #[arg(long, visible_alias = "ff", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    #[arg(long, env = "TRELLIS_FAIL_FAST", visible_alias = "ff", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub fail_fast: Option<bool>,
     /// Attempts after a failure; a scenario that passes then is reported as flaky [default: 0]
-    #[arg(long, value_name = "N")]
+    #[arg(long, env = "TRELLIS_RETRY", value_name = "N")]
     pub retry: Option<usize>,
     /// Pause before each of these attempts
-    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
+    #[arg(long, env = "TRELLIS_RETRY_AFTER", value_name = "DURATION", value_parser = humantime::parse_duration)]
     #[serde(deserialize_with = "deserialize_duration")]
     #[schemars(with = "Option<String>")]
     pub retry_after: Option<Duration>,
@@ -43,13 +49,13 @@ pub struct RunSettings {
     #[arg(long, env = "TRELLIS_APP", value_name = "NAME")]
     pub app: Option<String>,
     /// Folder with files that describe applications
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, env = "TRELLIS_APPS", value_name = "DIR")]
     pub apps: Option<PathBuf>,
     /// Backend that runs the nodes [default: the first that is registered]
     #[arg(long, env = "TRELLIS_ON", value_name = "NAME")]
     pub on: Option<String>,
     /// Ports for local nodes, such as 20000-20999 [default: any free port]
-    #[arg(long, value_name = "FIRST-LAST", value_parser = port_range)]
+    #[arg(long, env = "TRELLIS_PORTS", value_name = "FIRST-LAST", value_parser = port_range)]
     #[serde(deserialize_with = "deserialize_ports")]
     #[schemars(with = "Option<String>")]
     pub ports: Option<RangeInclusive<u16>>,
@@ -57,29 +63,34 @@ pub struct RunSettings {
     #[arg(long, env = "TRELLIS_BUILD_IMAGES", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub build_images: Option<bool>,
     /// Memory limit of each container, such as 512MiB
-    #[arg(long, value_name = "SIZE")]
+    #[arg(long, env = "TRELLIS_DOCKER_MEMORY", value_name = "SIZE")]
     #[schemars(with = "Option<String>")]
     pub docker_memory: Option<ByteSize>,
     /// CPU limit of each container, such as 0.5
-    #[arg(long, value_name = "CORES")]
+    #[arg(long, env = "TRELLIS_DOCKER_CPUS", value_name = "CORES")]
     pub docker_cpus: Option<f64>,
     /// Context of the kubeconfig whose cluster runs the nodes [default: the current one, if its cluster is on this machine]
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, env = "TRELLIS_KUBE_CONTEXT", value_name = "NAME")]
     pub kube_context: Option<String>,
     /// File with fields for pods, volume claims and namespaces, such as resources, a storage class or an existing namespace
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, env = "TRELLIS_KUBE_POD", value_name = "FILE")]
     pub kube_pod: Option<PathBuf>,
     /// Size of the volume claim of each node, or none for an emptyDir [default: 1Gi]
-    #[arg(long, value_name = "SIZE")]
+    #[arg(long, env = "TRELLIS_KUBE_STORAGE", value_name = "SIZE")]
     pub kube_storage: Option<String>,
     /// Resource quota of each namespace, such as pods=50,limits.memory=8Gi
-    #[arg(long, value_name = "LIMITS")]
+    #[arg(long, env = "TRELLIS_KUBE_QUOTA", value_name = "LIMITS")]
     pub kube_quota: Option<String>,
     /// Registry that built images are pushed to for Kubernetes
-    #[arg(long, value_name = "HOST/PATH")]
+    #[arg(long, env = "TRELLIS_REGISTRY", value_name = "HOST/PATH")]
     pub registry: Option<String>,
     /// NATS server that receives the events of the run, such as nats://127.0.0.1:4222
-    #[arg(long, value_name = "URL")]
+    #[arg(
+        long,
+        env = "TRELLIS_PUBLISH",
+        hide_env_values = true,
+        value_name = "URL"
+    )]
     pub publish: Option<String>,
     /// OTLP/HTTP receiver for the spans and metrics of the run
     #[arg(
@@ -118,10 +129,10 @@ pub struct RunSettings {
     #[arg(long, env = "TRELLIS_STATE", value_name = "DIR")]
     pub state: Option<PathBuf>,
     /// Keeps logs and configurations of scenarios that passed, too
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    #[arg(long, env = "TRELLIS_KEEP", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub keep: Option<bool>,
-    /// Whether output has colors [env: NO_COLOR] [default: auto]
-    #[arg(long, value_enum, value_name = "WHEN")]
+    /// Whether output has colors [default: auto, or never with NO_COLOR]
+    #[arg(long, env = "TRELLIS_COLOR", value_enum, value_name = "WHEN")]
     pub color: Option<ColorChoice>,
     /// Filter for the log of the harness, such as debug or trellis_runtime=trace [default: info]
     #[arg(long, env = "TRELLIS_LOG", value_name = "FILTER")]
@@ -253,6 +264,15 @@ fn deserialize_ports<'de, D: Deserializer<'de>>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_setting_has_a_variable_with_its_name() {
+        let command = RunSettings::augment_args(Command::new("trellis"));
+        for argument in command.get_arguments() {
+            let name = format!("TRELLIS_{}", argument.get_id().as_str().to_uppercase());
+            assert_eq!(argument.get_env(), Some(name.as_ref()));
+        }
+    }
 
     #[test]
     fn ports_are_a_range() {

@@ -70,6 +70,7 @@ mod search_clusters;
 mod search_tables;
 mod selection;
 mod serverless;
+mod settings;
 mod snapshots;
 mod stalls;
 mod staying_synced;
