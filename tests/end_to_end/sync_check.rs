@@ -202,8 +202,7 @@ async fn a_local_cluster_without_nodes_is_an_error() {
     let empty = format!("static:{}", listing.path().display());
     let peers = [unused_url(1), unused_url(2)];
     let printed = check(&[empty, unused_url(3)], &peers, &["--within", "1s"]).await;
-    assert_eq!(printed.code, Some(1), "{printed:?}");
-    assert!(printed.err.contains("has no nodes"), "{printed:?}");
+    printed.assert(2, &["has no nodes"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

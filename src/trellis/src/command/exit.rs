@@ -38,6 +38,14 @@ impl Failure {
         Self::new(USAGE, text)
     }
 
+    /// The same failure with the exit code of an invalid option or file.
+    pub(crate) fn into_usage(self) -> Self {
+        Self {
+            code: USAGE,
+            ..self
+        }
+    }
+
     /// An invalid TOML file. Its colors are control sequences, which must not be escaped.
     fn toml(error: &TomlError, colored: bool) -> Self {
         let plain = error.render(false);
@@ -67,7 +75,8 @@ impl<E: Error + 'static> From<E> for Failure {
             _ => error.downcast_ref::<TomlError>(),
         };
         if let Some(toml) = toml {
-            return Self::toml(toml, RunSettings::default().is_colored());
+            let settings = RunSettings::from_environment().unwrap_or_default();
+            return Self::toml(toml, settings.is_colored());
         }
         let code = match error.downcast_ref() {
             Some(ClientError::NotUp { .. } | ClientError::Killed { .. }) => NOT_FOUND,

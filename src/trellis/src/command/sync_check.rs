@@ -27,7 +27,7 @@ use super::{
 /// Exit codes:
 ///   0 synced
 ///   1 not synced in time, or not for the time of --for: behind, or on a fork
-///   2 invalid arguments, such as the wrong interface
+///   2 the check cannot start: invalid arguments or files, or the wrong interface
 ///   3 no chain to follow, or Trellis cannot tell: the peers are too few, split or stale
 ///   4 a node is on another network
 ///   130 interrupted
@@ -71,9 +71,14 @@ pub(crate) fn run(
     state: &StateArguments,
     arguments: &Arguments,
 ) -> Result<(), Failure> {
-    let chain = arguments.nodes.chain(trellis, state)?;
-    let addresses = arguments.nodes.addresses(state)?;
-    let (local, public) = addresses.sources(&*chain)?;
+    // The other exit codes are verdicts, and there is none before the nodes have been asked.
+    let prepare = || {
+        let chain = arguments.nodes.chain(trellis, state)?;
+        let addresses = arguments.nodes.addresses(state)?;
+        let sources = addresses.sources(&*chain)?;
+        Ok((chain, addresses, sources))
+    };
+    let (chain, addresses, (local, public)) = prepare().map_err(Failure::into_usage)?;
     let all = [&local[..], &public].concat();
     let mismatch = interface::mismatch(&all, local.len(), || addresses.with_known_interfaces());
     let rules = SyncRules {
@@ -87,7 +92,8 @@ pub(crate) fn run(
     let mut output = Progress::new(arguments.json);
     let outcome = block_on(async {
         let (stop, stopped) = tokio::sync::oneshot::channel();
-        trellis_os::on_signals(move || _ = stop.send(()), || {})?;
+        trellis_os::on_signals(move || _ = stop.send(()), || {})
+            .map_err(|error| Failure::from(error).into_usage())?;
         let (watch, _runtime) = SyncWatch::start(nodes.clone(), rules);
         let check = async {
             let mut waited = None;
@@ -109,7 +115,8 @@ pub(crate) fn run(
             Some(advice) = mismatch => Err(Failure::usage(readable::line(&advice))),
             _ = stopped => Ok(None),
         }
-    })??;
+    })
+    .map_err(Failure::into_usage)??;
     let Some(mut outcome) = outcome else {
         output.print_last(json!({"verdict": "interrupted"}), INTERRUPTED);
         return Err(Failure::new(INTERRUPTED, "interrupted before a verdict"));

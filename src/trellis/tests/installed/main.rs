@@ -80,6 +80,7 @@ mod stubs;
 mod subsets;
 mod supervised;
 mod surroundings;
+mod sync_check_inputs;
 mod systems;
 mod terminal;
 mod timeline;

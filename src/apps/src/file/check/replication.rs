@@ -1,8 +1,9 @@
 //! Validates the tables `[client]` and `[replica]`.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::{collections::BTreeMap, ops::Range, sync::LazyLock};
 
 use minijinja::value::Serde;
+use regex::Regex;
 use trellis_consistency::{ClientKind, ListAction};
 use trellis_requests::{Request, ValueRef, template};
 
@@ -155,7 +156,7 @@ impl Checker<'_> {
         let sample = |name: &str| match name {
             "after" | "count" | "height" | template::SEQUENCE => 1.into(),
             "height_hex" => "0x1".into(),
-            "id" => "ab".repeat(32).into(),
+            "id" => sample_block_id(self.text).into(),
             // Digits are valid JSON with and without quotes.
             "owner" | "transaction" => "12".into(),
             "ops" => {
@@ -216,5 +217,19 @@ impl Checker<'_> {
             no_quorum: list(&raw.no_quorum),
             mismatch: list(&raw.mismatch),
         })
+    }
+}
+
+/// A block id with which to try the templates in the text of `file`.
+///
+/// If a template splits the id, to take the block number out of one such as `17-HASH`, each part of
+/// the sample is a number. The whole is not, so that an id without quotes in JSON is still refused.
+fn sample_block_id(file: &str) -> String {
+    static SPLIT: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"\bid\s*\|\s*split\(\s*\\?["']([^"'\\]+)"#).expect("the pattern is valid")
+    });
+    match SPLIT.captures(file) {
+        Some(split) => format!("17{}42", &split[1]),
+        None => "ab".repeat(32),
     }
 }

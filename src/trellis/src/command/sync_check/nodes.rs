@@ -8,7 +8,7 @@ use std::{
 
 use clap::{Args, ValueEnum};
 use readable::NodeUrl;
-use trellis_bootstrap::{AttachError, DiscoveredNode, Discovery};
+use trellis_bootstrap::{DiscoveredNode, Discovery};
 use trellis_chain::{
     ChainSource,
     http::{HttpAuth, HttpConfig},
@@ -19,10 +19,7 @@ use trellis_settings::{process_variable, resolve_address};
 use trellis_up::{ClusterClient, UpClusters};
 
 use super::{
-    super::{
-        StateArguments, Trellis, block_on,
-        exit::{FAILED, Failure},
-    },
+    super::{StateArguments, Trellis, block_on, exit::Failure},
     wire::wire_of,
 };
 
@@ -255,12 +252,7 @@ fn cluster_nodes(given: &str, state: &StateArguments) -> Result<Option<Vec<Liste
         let text = "sync-check cannot forward ports; pass the addresses of `kubectl port-forward`";
         return Err(Failure::usage(text));
     }
-    let mut found = match block_on(provider.discover(cluster))? {
-        Err(error @ AttachError::UnknownCluster { .. }) => {
-            return Err(Failure::usage(error.to_string()));
-        }
-        found => found?,
-    };
+    let mut found = block_on(provider.discover(cluster))??;
     if name == UpClusters::NAME {
         add_stopped(&mut found, cluster, state)?;
         // It also lists the external nodes that it has joined, without capabilities.
@@ -270,10 +262,10 @@ fn cluster_nodes(given: &str, state: &StateArguments) -> Result<Option<Vec<Liste
         }
     }
     if let Some(missing) = found.missing.first() {
-        return Err(Failure::new(FAILED, format!("{given} lacks {missing}")));
+        return Err(Failure::usage(format!("{given} lacks {missing}")));
     }
     if found.nodes.is_empty() {
-        return Err(Failure::new(FAILED, format!("{given} has no nodes")));
+        return Err(Failure::usage(format!("{given} has no nodes")));
     }
     // Where some have a credential, the others are meant to have none.
     let has_credentials = found.nodes.iter().any(|it| it.credential.is_some());
