@@ -17,7 +17,9 @@ pub(crate) struct Additions {
 impl Additions {
     /// Reads YAML documents. One without a `kind` is about pods.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let documents = serde_saphyr::from_multiple::<Value>(text);
+        // Kubernetes reads YAML 1.1, in which a file mode such as 0440 is an octal number.
+        let options = serde_saphyr::options! { legacy_octal_numbers: true };
+        let documents = serde_saphyr::from_multiple_with_options::<Value>(text, options);
         let mut additions = Self::default();
         for document in documents.map_err(|error| error.to_string())? {
             if !document["metadata"]["namespace"].is_null() {
@@ -103,5 +105,23 @@ fn merge(target: &mut Value, additions: &Value) {
             }
         }
         (target, addition) => *target = addition.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use k8s_openapi::api::core::v1::Pod;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_file_mode_with_a_leading_zero_is_octal() {
+        for mode in ["0440", "0o440", "288"] {
+            let text = format!("spec: {{volumes: [{{name: a, secret: {{defaultMode: {mode}}}}}]}}");
+            let additions = Additions::parse(&text).unwrap();
+            let pod = json!(object::<Pod>(json!({}), &additions.pod).unwrap());
+            assert_eq!(pod["spec"]["volumes"][0]["secret"]["defaultMode"], 0o440);
+        }
     }
 }
