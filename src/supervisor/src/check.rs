@@ -13,12 +13,25 @@ pub(crate) fn tracing() -> Result<(), SupervisorError> {
     static RESULT: OnceLock<Result<(), SupervisorError>> = OnceLock::new();
     let result = RESULT.get_or_init(|| {
         yama(&fs::read_to_string("/proc/sys/kernel/yama/ptrace_scope").unwrap_or_default())?;
-        trace_probe().map_err(|error| SupervisorError::Unavailable {
-            reason: error.to_string(),
-            remedy: "use Linux 5.6 or later, allow ptrace and seccomp in the container or sandbox, and run without a debugger or `strace -f`".to_owned(),
+        trace_probe().map_err(|error| {
+            let reason = error.to_string();
+            let remedy = remedy_for(&reason).to_owned();
+            SupervisorError::Unavailable { reason, remedy }
         })
     });
     result.clone()
+}
+
+/// The advice for a failed probe. Its `reason` is text, because it may come from another process.
+fn remedy_for(reason: &str) -> &'static str {
+    let is = |number| reason.contains(&io::Error::from_raw_os_error(number).to_string());
+    if is(libc::EMFILE) {
+        "raise the limit on open files with `ulimit -n`"
+    } else if is(libc::ENFILE) {
+        "raise fs.file-max with sysctl, or stop processes with many open files"
+    } else {
+        "use Linux 5.6 or later, allow ptrace and seccomp in the container or sandbox, and run without a debugger or `strace -f`"
+    }
 }
 
 /// The traced process: it succeeds if its sync fails as the supervisor was told.

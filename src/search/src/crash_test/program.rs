@@ -10,6 +10,7 @@ use std::{
 };
 
 use readable::{abridged, counted};
+use rustix::io::Errno;
 use tokio::{process::Command, task::spawn_blocking};
 use trellis_bootstrap::{
     Aftermath, CrashPoint, FileCall, Loss, PointAction, Recorded, Recording, Scope, State, States,
@@ -19,7 +20,7 @@ use trellis_bootstrap::{
 use super::{
     CrashTest, Fault,
     report::Subject,
-    sandbox::{Ended, Sandbox, Setting},
+    sandbox::{Ended, Sandbox, Setting, describe_disk},
 };
 use crate::SearchError;
 
@@ -90,11 +91,12 @@ impl<'a> Program<'a> {
         program.require_real_renames()?;
         if !ended.is_success() {
             return Err(SearchError::new(format!(
-                "{} {} without any crash, in a copy of {}{}",
+                "{} {} without any crash, in a copy of {}{}{}",
                 program.name,
                 ended.describe(),
                 sandbox.folder.display(),
-                ended.quoted()
+                ended.quoted(),
+                describe_disk()
             )));
         }
         let outside = program.recorded.outside.iter().filter(|it| it.exists());
@@ -254,5 +256,12 @@ async fn ask<T: Send + 'static>(
     let supervisor = Arc::clone(supervisor);
     let answer = spawn_blocking(move || request(&supervisor)).await;
     let answer = answer.map_err(io::Error::other)?;
-    answer.map_err(|error| SearchError::new(error.to_string()))
+    answer.map_err(|error| {
+        // The cause is text, because it comes from the process of the supervisor.
+        let mut text = error.to_string();
+        if text.contains(&io::Error::from(Errno::NOSPC).to_string()) {
+            text += &describe_disk();
+        }
+        SearchError::new(text)
+    })
 }

@@ -10,8 +10,9 @@ use std::{
     time::Duration,
 };
 
+use rustix::io::Errno;
 use tokio::{process::Command, time::timeout};
-use trellis_bootstrap::{Supervisor, check_supervisor};
+use trellis_bootstrap::{Supervisor, check_supervisor, is_disk_full};
 use trellis_os::{ALLOW_NAMESPACES, Tether};
 use walkdir::WalkDir;
 
@@ -121,8 +122,12 @@ impl Sandbox {
             within: Duration::from_mins(1),
         };
         self.run(nothing, setting).await.map(drop).map_err(|error| {
+            let problem = match Errno::from_io_error(&error) {
+                Some(Errno::MFILE | Errno::NFILE) => readable::in_one_line(&error),
+                _ => format!("{error}; {ALLOW_NAMESPACES}"),
+            };
             SearchError::new(format!(
-                "cannot mount a copy in place of the folder: {error}; {ALLOW_NAMESPACES}"
+                "cannot mount a copy in place of the folder: {problem}"
             ))
         })
     }
@@ -157,6 +162,28 @@ impl Ended {
         let lines = self.output.lines().map(|line| format!("\n  | {line}"));
         lines.collect()
     }
+}
+
+/// A line about the disk with the copies, for a failure that no fault has caused.
+///
+/// A command that fills the disk often removes its files before it exits, and its error message
+/// may not have fit on that disk. So the line shows the free space even if some is left.
+pub(super) fn describe_disk() -> String {
+    let folder = env::temp_dir();
+    let state = match rustix::fs::statvfs(&folder) {
+        Ok(_) if is_disk_full(&folder) => {
+            "is full; free some space, or set TMPDIR to a folder on a larger disk".to_owned()
+        }
+        Ok(disk) => {
+            let mib = disk.f_bavail.saturating_mul(disk.f_frsize) >> 20;
+            format!("has {mib} MiB free; TMPDIR chooses another folder")
+        }
+        Err(_) => return String::new(),
+    };
+    format!(
+        "\nthe copies are in the temporary folder {}, whose disk {state}",
+        folder.display()
+    )
 }
 
 /// Stops at the first file beyond a limit.

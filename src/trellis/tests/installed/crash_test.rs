@@ -273,3 +273,47 @@ fn a_file_with_a_request_and_a_check_needs_no_client() {
     );
     assert_eq!(shown, "no colour\n");
 }
+
+/// Runs `script` in a shell in which `$0` is the command, after the words of `prefix`.
+fn in_shell(trellis: &TrellisCommand, prefix: &[&str], script: &str) -> Printed {
+    let words = [prefix, &["sh", "-c", script, env!("CARGO_BIN_EXE_trellis")]].concat();
+    let mut command = Command::new(words[0]);
+    command.args(&words[1..]).current_dir(trellis.path(""));
+    command.env("TRELLIS_STATE", trellis.state());
+    command.output().unwrap().into()
+}
+
+#[test]
+fn too_few_file_descriptors_are_not_blamed_on_the_kernel() {
+    let Some(trellis) = project() else { return };
+    let mut is_limit_named = false;
+    for limit in 8..32 {
+        let script = format!("ulimit -n {limit}; exec \"$0\" crash-test --in data -- true");
+        let printed = in_shell(&trellis, &[], &script);
+        for advice in ["Linux", "namespaces"] {
+            assert!(!printed.err.contains(advice), "{limit}: {printed:?}");
+        }
+        is_limit_named |= printed.err.contains("ulimit");
+    }
+    assert!(is_limit_named);
+}
+
+#[test]
+fn a_temporary_folder_that_the_program_fills_is_named() {
+    let Some(trellis) = project() else { return };
+    let unshare = ["unshare", "-rm"];
+    if !has(&["unshare", "-rm", "true"], "install util-linux") {
+        return;
+    }
+    for (ending, disk) in [
+        ("exit 1", "/small, whose disk is full"),
+        ("rm large; exit 1", "/small, whose disk "),
+        ("exit 0", "/small, whose disk "),
+    ] {
+        let script = format!(
+            "mkdir -p small && mount -t tmpfs -o size=4m none small || exit
+            TMPDIR=$PWD/small \"$0\" crash-test --in data -- sh -c 'head -c 9000000 /dev/zero >large; {ending}'"
+        );
+        in_shell(&trellis, &unshare, &script).assert(2, &[disk, "TMPDIR"]);
+    }
+}
