@@ -13,7 +13,7 @@ jobs:
         runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15]
     runs-on: ${{ matrix.runner }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: rustup toolchain install 1.100 --profile default && rustup default 1.100
       - if: runner.os == 'Linux'
         run: |
@@ -26,7 +26,7 @@ jobs:
           release: target/dist
       - run: test "$(trellis --version)" = "trellis ${GITHUB_REF_NAME#v}"
       - run: trellis test features/lifecycle/restart.feature --app openraft-kv
-      - uses: actions/upload-artifact@v6
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.runner }}
           path: target/dist/*.tar.gz
@@ -36,8 +36,8 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v6
-      - uses: actions/download-artifact@v7
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           path: release
           merge-multiple: true
