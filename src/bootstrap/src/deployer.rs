@@ -53,6 +53,15 @@ pub trait Deployer: Send + Sync + 'static {
         false
     }
 
+    /// Checks the settings of the backend and the files that they name, without contacting anything. A dry run does this too.
+    ///
+    /// # Errors
+    /// An invalid setting, or a file that cannot be used.
+    #[doc(hidden)]
+    fn check_settings(&self) -> Result<(), ProviderError> {
+        Ok(())
+    }
+
     /// Checks that the backend can be used, before the first scenario starts.
     ///
     /// # Errors

@@ -114,6 +114,8 @@ impl Harness {
             .map_err(HarnessError::Runtime)?;
         runtime.block_on(faults::check(&mut checked.plans, &setup.deployer, options))?;
         if options.dry_run {
+            let settings = setup.deployer.check_settings();
+            settings.map_err(trellis_runtime::RunError::from)?;
             screen.line(format_args!(
                 "checked {} ({}) in {} ms; nothing was started",
                 counted(checked.scenarios(), "scenario"),

@@ -98,7 +98,7 @@ pub(crate) struct HarnessOptions {
     pub(crate) shard: Option<Shard>,
     /// Runs each scenario N times and shows its failure rate; one failure fails it
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=REPEAT_MAX))]
-    #[arg(conflicts_with_all = ["retry", "retry_tag_filter"], help_heading = "Running")]
+    #[arg(conflicts_with = "retry_tag_filter", help_heading = "Running")]
     pub(crate) repeat: Option<u16>,
     /// Succeeds if no scenario matches, or all are skipped; by default that is an error, except for the FILTER that `cargo test` passes to all test programs
     #[arg(long)]
@@ -225,6 +225,13 @@ impl HarnessOptions {
         options.given_apps.clone_from(&options.run.apps);
         options.tags_are_from_command_line =
             matches.value_source("tags") == Some(ValueSource::CommandLine);
+        // clap would also count TRELLIS_RETRY as a conflict, which --repeat overrides like the file.
+        if options.repeat.is_some()
+            && matches.value_source("retry") == Some(ValueSource::CommandLine)
+        {
+            let text = "the argument '--repeat <N>' cannot be used with '--retry <N>'";
+            return Err(definition.error(ErrorKind::ArgumentConflict, text));
+        }
         options.written_filters = filters::written(&matches);
         let format = options.libtest.format.as_deref().filter(|_| options.list);
         if let Some(format) = format.filter(|it| !["pretty", "terse", "json"].contains(it)) {

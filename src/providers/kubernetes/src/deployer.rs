@@ -69,6 +69,11 @@ impl Deployer for KubernetesDeployer {
         !is_inside() && self.images.images.builds(has_image)
     }
 
+    fn check_settings(&self) -> Result<(), ProviderError> {
+        self.config.additions()?;
+        self.config.limits().map(drop)
+    }
+
     async fn check(&self) -> Result<(), ProviderError> {
         let additions = self.config.additions()?;
         self.config.limits()?;
