@@ -2,9 +2,9 @@
 
 use std::{fmt, fs, io, path::PathBuf};
 
-use readable::masked_own;
+use readable::{elided_lines, masked_own};
 
-/// The maximum number of lines of an error; lines in the middle are left out.
+/// The number of lines of an error above which lines in the middle are left out.
 const ERROR_LINES_MAX: usize = 24;
 /// The maximum number of journal entries, the last ones.
 const JOURNAL_LINES_MAX: usize = 8;
@@ -127,13 +127,13 @@ fn log_line(line: &LogLine) -> String {
 
 /// The lines of `text`. If there are more than `max`, lines in the middle are left out.
 fn elide_middle(text: &str, max: usize) -> Vec<String> {
-    let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
-    if lines.len() > max {
-        let omitted = max / 2..lines.len() - max / 2;
+    let lines: Vec<&str> = text.lines().collect();
+    let mut shown: Vec<String> = lines.iter().map(|&line| line.to_owned()).collect();
+    for omitted in elided_lines(&lines, max).into_iter().rev() {
         let note = format!(".. {} lines are in the bundle ..", omitted.len());
-        lines.splice(omitted, [note]);
+        shown.splice(omitted, [note]);
     }
-    lines
+    shown
 }
 
 #[cfg(test)]

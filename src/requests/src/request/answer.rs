@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use readable::shortened;
+use readable::{quoted_output, shortened_in_middle};
 
 use crate::{
     data::json::{self, Value},
@@ -60,7 +60,7 @@ impl Answer {
         let Self { status, value, .. } = self;
         // A filter may have dropped the text of an error.
         if !self.is_success || value.is_null() || value.is_string() || value.has_missing() {
-            let text = shortened(self.text.trim(), SHOWN_CHARS_MAX);
+            let text = shortened_in_middle(self.text.trim(), SHOWN_CHARS_MAX);
             return format!("{status}: {}", readable::text(&text));
         }
         format!("{status}: {}", json::shown_up_to(value, SHOWN_CHARS_MAX))
@@ -80,6 +80,7 @@ impl Answer {
 /// The status, the shortened body, and any advice.
 impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}", self.without_advice(), self.advice())
+        let shown = quoted_output(&self.without_advice());
+        write!(f, "{shown}{}", self.advice())
     }
 }

@@ -13,6 +13,7 @@ use trellis_bootstrap::{
     NodeCommand, NodePlan, NodeProfile, PeerPlan, Provisioning, SharedInventory,
 };
 use trellis_domain::{KindName, NodeHandle, NodeName};
+use trellis_logs::node_log;
 use trellis_macros::async_trait;
 use trellis_requests::{
     TextForm, Variables, as_text, conceal_keys, escape, json,
@@ -365,7 +366,7 @@ async fn run(
         } else if outcome.output.trim().is_empty() {
             "; it printed nothing".to_owned()
         } else {
-            format!("; it printed:\n{}", runner.keep_output(&outcome.output))
+            format!("; it printed:\n{}", excerpt(&outcome.output, runner))
         };
         format!("{shown} {problem}{output}")
     };
@@ -398,6 +399,19 @@ async fn run(
         text.into()
     };
     Ok(Some((name.clone(), value)))
+}
+
+/// Keeps the `output` of a failed command, and returns its first line, its errors and its last lines.
+fn excerpt(output: &str, runner: &InitRunner<'_>) -> String {
+    let tail = runner.keep_output(output);
+    let masked = readable::masked(output);
+    let mut lines = masked.lines().map(|line| node_log::shown(line.as_bytes()));
+    match lines.find(|line| !line.trim().is_empty()) {
+        Some(first) if !tail.lines.contains(&first) => {
+            format!("  | {}\n  ..\n{tail}", readable::text(&first))
+        }
+        _ => tail.to_string(),
+    }
 }
 
 /// JSON as a value of templates. A number beyond 64 bits becomes a text, which keeps all its digits.
