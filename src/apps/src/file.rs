@@ -149,7 +149,9 @@ pub struct AppFile {
     phrases: Vec<WrittenPhrase>,
     known: Vocabulary,
     written: written::Written,
-    dropped_checks: Vec<String>,
+    implied_key_notes: Vec<String>,
+    /// For a kind: why no node may have it.
+    refusal: Option<String>,
     sources: Vec<PathBuf>,
     kinds: BTreeMap<KindName, Arc<Self>>,
     /// For a kind: whether its `program` and its `image` are those of the file.

@@ -82,7 +82,7 @@ impl Observations {
         if let Some(within) = file.and_then(|it| it.failover_within()) {
             cluster.allow_failover(within);
         }
-        for text in file.iter().flat_map(|it| it.dropped_checks()) {
+        for text in file.iter().flat_map(|it| it.implied_key_notes()) {
             cluster.progress().note(&format!("note: {text}"));
             cluster.journal().note(text);
         }

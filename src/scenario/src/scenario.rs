@@ -253,6 +253,13 @@ impl ScenarioBuilder {
             .and_then(|app| app.dependencies().ok())
             .unwrap_or_default();
         plan.dependencies = dependencies.iter().flat_map(Dependency::nodes).collect();
+        for needed in app.iter().flat_map(|app| app.all_needed()) {
+            if let Some(app) = &needed.app.file
+                && let Err(error) = app.file().check_kinds(&needed.nodes.kinds)
+            {
+                plan.refuse(error);
+            }
+        }
         let needed = app.iter().flat_map(|app| app.all_needed());
         plan.needed = needed
             .map(|it| (it.nodes.cluster, it.nodes.names))

@@ -233,7 +233,8 @@ impl<'a> Checker<'a> {
             phrases: Vec::new(),
             known: later.known.clone(),
             written: super::written::Written::default(),
-            dropped_checks: Vec::new(),
+            implied_key_notes: Vec::new(),
+            refusal: None,
             sources: self.source.files().collect(),
             // After all templates.
             tls: (is_https || self.uses_tls.get()).then_some(TlsSource::Generated),

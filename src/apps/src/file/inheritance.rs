@@ -2,14 +2,14 @@
 //!
 //! The fields are merged as they are written. Their parsed form, which has the spans, follows that result.
 
+mod losses;
+
 use std::collections::BTreeMap;
 
 use toml::{Table, Value};
 
-use super::{
-    AppFile,
-    raw::{RawFile, Spanned},
-};
+pub(super) use self::losses::{IgnoredField, dropped_checks, ignored_fields};
+use super::raw::{RawFile, Spanned};
 
 /// The checks of a kind that depend on its program, and can name its other fields.
 const BOUND_CHECKS: [&str; 3] = ["ready", "identity", "replica"];
@@ -34,7 +34,7 @@ impl Heir {
         let drops_leader = own.contains_key("roles") && entry(&own, "roles", "leader").is_none();
         if drops_leader
             && own.contains_key("replica")
-            && entry(fields, "replica", "leader").is_some()
+            && entry(fields, "replica", "leader").is_some_and(|it| !is_turned_off(it))
         {
             fields.remove("replica");
         }
@@ -42,9 +42,12 @@ impl Heir {
         defaults.retain(|key, _| ["program", "image"].contains(&key));
         for (key, value) in own {
             match (fields.get_mut(&key), value) {
-                (Some(Value::Table(all)), Value::Table(own))
+                (Some(Value::Table(all)), Value::Table(mut own))
                     if self.merges(&key, &own, has_own_watches) =>
                 {
+                    if key == "alarms" {
+                        add_inherited_alarms(all, &mut own);
+                    }
                     all.extend(own);
                 }
                 (Some(Value::Table(all)), Value::Table(own)) if key == "kinds" => {
@@ -68,6 +71,22 @@ impl Heir {
             _ => false,
         }
     }
+}
+
+/// Adds the `inherited` patterns of `alarms.fail` to the `own` ones. An empty list turns all of them off.
+fn add_inherited_alarms(inherited: &Table, own: &mut Table) {
+    if let (Some(Value::Array(inherited)), Some(Value::Array(own))) =
+        (inherited.get("fail"), own.get_mut("fail"))
+        && !own.is_empty()
+    {
+        own.retain(|pattern| !inherited.contains(pattern));
+        own.splice(..0, inherited.iter().cloned());
+    }
+}
+
+/// Whether this entry of `identity` or `replica` only turns the inherited one off.
+pub(super) fn is_turned_off(value: &Value) -> bool {
+    value.as_str() == Some("")
 }
 
 /// The `kinds` of a file, of which each that is written again keeps the checks of the `inherited` one that still fit.
@@ -100,13 +119,6 @@ fn with_inherited_checks(
     kinds
 }
 
-impl AppFile {
-    /// Notes on the checks that it or its kinds do not inherit.
-    pub fn dropped_checks(&self) -> &[String] {
-        &self.dropped_checks
-    }
-}
-
 impl RawFile {
     /// This file with the fields of an `heir`. Those are written as `own`, and [`Heir::merge`] has made `merged` of them.
     pub(super) fn overridden(&self, heir: &Self, own: &Table, merged: &Table) -> Self {
@@ -126,6 +138,9 @@ impl RawFile {
         replace!(migrate, logs, chain_driver, after_start, checks, release);
         replace!(promises, reset, ready_within, protos);
         file.inherit_keys(self, own, merged);
+        file.replica.retain(|_, value| !value.is_empty());
+        file.identity.node.take_if(|value| value.is_empty());
+        file.identity.network.take_if(|value| value.is_empty());
         file
     }
 
@@ -142,6 +157,12 @@ impl RawFile {
             };
         }
         inherit!(alarms.fail, alarms.allow, identity.node, identity.network);
+        if entry(own, "alarms", "fail").is_some() && !self.alarms.fail.is_empty() {
+            let inherited = &base.alarms.fail;
+            let patterns = &mut self.alarms.fail;
+            patterns.retain(|pattern| !inherited.contains(pattern));
+            patterns.splice(..0, inherited.iter().cloned());
+        }
         let is_merged = |table| own.get(table) != merged.get(table);
         if is_merged("replica") {
             add_missing(&mut self.replica, &base.replica);
@@ -182,42 +203,6 @@ fn add_missing<K: Ord + Clone, V: Clone>(own: &mut BTreeMap<K, V>, inherited: &B
     }
 }
 
-/// Says which checks of `base` the `heir` has lost in `merged`, although it has not turned their table off.
-pub(super) fn dropped_checks(heir: &str, base: &Table, merged: &Table) -> Option<String> {
-    let mut dropped = Vec::new();
-    for name in ["identity", "replica"] {
-        if let (Some(Value::Table(all)), Some(Value::Table(kept))) =
-            (base.get(name), merged.get(name))
-            && !kept.is_empty()
-        {
-            let keys = all.keys().filter(|key| !kept.contains_key(*key));
-            dropped.extend(keys.map(|key| format!("`{name}.{key}`")));
-        }
-    }
-    let kinds = base.get("kinds").and_then(Value::as_table);
-    for (name, kind) in kinds.into_iter().flatten() {
-        if let Some(kept) = entry(merged, "kinds", name) {
-            let is_lost = |key: &&&str| kind.get(**key).is_some() && kept.get(**key).is_none();
-            let keys = BOUND_CHECKS.iter().filter(is_lost);
-            dropped.extend(keys.map(|key| format!("`kinds.{name}.{key}`")));
-        }
-    }
-    let [all, kept] = [base, merged].map(|it| it.get("alarms")?.get("fail")?.as_array());
-    if let Some((all, kept)) = all.zip(kept.filter(|it| !it.is_empty())) {
-        let lost = all
-            .iter()
-            .filter(|it| !kept.contains(it))
-            .filter_map(Value::as_str);
-        dropped.extend(lost.map(|it| format!("the alarm {it:?}")));
-    }
-    (!dropped.is_empty()).then(|| {
-        format!(
-            "{heir} does not inherit {}; repeat each one that should be checked",
-            dropped.join(", ")
-        )
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -255,6 +240,13 @@ mod tests {
                 (0, false, 0),
             ),
             (Heir::Kind, "alarms.fail = []", (0, true, 2)),
+            (Heir::Kind, "alarms.fail = ['b']", (2, true, 2)),
+            (Heir::File, "alarms.fail = ['b', 'a']", (2, true, 2)),
+            (
+                Heir::File,
+                "identity.network = ''\nreplica.digest = ''",
+                (1, false, 1),
+            ),
         ] {
             let file = inherited(heir, own);
             assert_eq!(
@@ -282,9 +274,8 @@ mod tests {
 
             let mut merged = BASE.parse().unwrap();
             Heir::File.merge(&mut merged, own.parse().unwrap());
-            let note = dropped_checks("a", &BASE.parse().unwrap(), &merged);
-            let is_noted = note.is_some_and(|it| it.contains("`kinds.old.ready`"));
-            assert_eq!(is_noted, !keeps_ready, "{own}");
+            let dropped = dropped_checks(&BASE.parse().unwrap(), &merged);
+            assert_eq!(dropped.is_none(), keeps_ready, "{own}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use trellis_domain::{KindName, NodeName};
+use trellis_domain::{KindName, NodeKinds, NodeName};
 use trellis_requests::{Condition, Request, Variables, template};
 use trellis_settings::suggest;
 
@@ -17,9 +17,9 @@ impl AppFile {
     /// The file with the fields of `kind` in place of its own.
     ///
     /// # Errors
-    /// An unknown kind, with the nearest known one.
+    /// An unknown kind, with the nearest known one; or an inherited kind that would ignore a field of this file.
     pub fn kind(&self, kind: &KindName) -> Result<&Arc<Self>, String> {
-        self.kinds.get(kind).ok_or_else(|| {
+        let file = self.kinds.get(kind).ok_or_else(|| {
             let help = if self.roles().any(|role| role == kind.as_str()) {
                 format!("it is a role, for `the {kind} node` and `a {kind} node`")
             } else {
@@ -27,7 +27,17 @@ impl AppFile {
             };
             let (app, kind) = (&self.name, kind.as_str());
             format!("the application {app} has no kind {kind:?}; {help}")
-        })
+        })?;
+        file.refusal.clone().map_or(Ok(file), Err)
+    }
+
+    /// Checks that nodes can have these `kinds`, such as the nodes of a dependency.
+    ///
+    /// # Errors
+    /// See [`AppFile::kind`].
+    #[doc(hidden)]
+    pub fn check_kinds(&self, kinds: &NodeKinds) -> Result<(), String> {
+        kinds.values().try_for_each(|it| self.kind(it).map(drop))
     }
 
     /// Checks that an upgrade of nodes of the kinds `from` changes one of them, and leaves out no part of the kind `to`.

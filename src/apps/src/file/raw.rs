@@ -355,7 +355,7 @@ pub(super) struct RawIdentity {
 #[derive(Debug, Clone, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct RawAlarms {
-    /// Lines that fail a scenario, in addition to panics.
+    /// Lines that fail a scenario, in addition to panics and to the inherited patterns. `[]` turns those patterns off.
     pub(super) fail: Vec<Text>,
     /// Lines that never do.
     pub(super) allow: Vec<Text>,

@@ -1,16 +1,18 @@
 //! The text of an application file, together with the files that it `extends`.
 
 use std::{
+    collections::BTreeMap,
     iter,
     ops::Range,
     path::{Path, PathBuf},
 };
 
+use serde::de::IgnoredAny;
 use toml::Table;
 use trellis_settings::{TomlError, parse_versioned_toml};
 
 use super::{
-    inheritance::{Heir, dropped_checks},
+    inheritance::{Heir, IgnoredField, dropped_checks, ignored_fields},
     raw::RawFile,
     stub::{STUB, text_of},
 };
@@ -26,8 +28,16 @@ pub(super) struct Source {
     pub(super) written: Table,
     /// The same if each field replaced the inherited one as a whole.
     pub(super) unmerged: Table,
-    /// A note for each file whose checks are not all inherited.
-    pub(super) dropped_checks: Vec<String>,
+    /// The fields that inherited kinds replace, each with the message for a user of that kind.
+    ignored: Vec<(IgnoredField, String)>,
+}
+
+/// One file by itself.
+struct Layer {
+    raw: RawFile,
+    written: Table,
+    /// The index of the file in `parts`.
+    part: usize,
 }
 
 impl Source {
@@ -36,21 +46,40 @@ impl Source {
     }
 
     pub(super) fn parse(file: &Path, text: &str) -> Result<Self, TomlError> {
-        let written: Table = text.parse().unwrap_or_default();
         let mut source = Self {
             text: text.to_owned(),
             parts: vec![(file.to_owned(), 0..text.len())],
-            raw: parsed(file, text)?,
-            unmerged: written.clone(),
-            written,
-            dropped_checks: Vec::new(),
+            raw: RawFile::default(),
+            written: Table::new(),
+            unmerged: Table::new(),
+            ignored: Vec::new(),
         };
-        while let Some(name) = source.raw.extends.clone() {
+        let mut layer = Layer {
+            raw: parsed(file, text)?,
+            written: text.parse().unwrap_or_default(),
+            part: 0,
+        };
+        let mut heirs = Vec::new();
+        while let Some(name) = &layer.raw.extends {
             let base = source.base(name.get_ref());
             let base = base.map_err(|message| source.error(name.span(), message))?;
-            source.inherit(&base)?;
+            heirs.push(layer);
+            layer = source.read_base(&base)?;
+        }
+        // The last base comes first, so that what one file has turned off stays off in its heirs.
+        source.raw = layer.raw;
+        source.unmerged.clone_from(&layer.written);
+        source.written = layer.written;
+        for heir in heirs.into_iter().rev() {
+            source.extend_with(heir)?;
         }
         Ok(source)
+    }
+
+    /// Why no node may have this `kind`: it would ignore a field of an extending file.
+    pub(super) fn refusal_of_kind(&self, kind: &str) -> Option<String> {
+        let (_, message) = self.ignored.iter().find(|(it, _)| it.kind == kind)?;
+        Some(message.clone())
     }
 
     /// The path of the file itself.
@@ -93,8 +122,8 @@ impl Source {
         }
     }
 
-    /// Takes from `file` the fields that it does not have yet.
-    fn inherit(&mut self, file: &Path) -> Result<(), TomlError> {
+    /// Reads a `file` that is extended, and appends its text.
+    fn read_base(&mut self, file: &Path) -> Result<Layer, TomlError> {
         let text = text_of(file)?;
         // First by itself, so that an error has the right place.
         parsed(file, &text)?;
@@ -103,22 +132,65 @@ impl Source {
         let begin = self.text.len();
         self.text.push_str(text);
         self.parts.push((file.to_owned(), begin..self.text.len()));
-        let base = parsed(file, &(" ".repeat(begin) + text))?;
+        Ok(Layer {
+            raw: parsed(file, &(" ".repeat(begin) + text))?,
+            written: text.parse().unwrap_or_default(),
+            part: self.parts.len() - 1,
+        })
+    }
 
-        let inherited: Table = text.parse().unwrap_or_default();
-        let mut fields = inherited.clone();
-        Heir::File.merge(&mut fields, self.written.clone());
-        self.raw = base.overridden(&self.raw, &self.written, &fields);
-        self.dropped_checks.extend(dropped_checks(
-            &self.file().display().to_string(),
-            &inherited,
-            &fields,
-        ));
-        self.written = fields;
-        for (key, value) in inherited {
-            self.unmerged.entry(key).or_insert(value);
+    /// Merges the fields of `heir` into those that it inherits.
+    fn extend_with(&mut self, heir: Layer) -> Result<(), TomlError> {
+        let mut merged = self.written.clone();
+        Heir::File.merge(&mut merged, heir.written.clone());
+        if let Some(dropped) = dropped_checks(&self.written, &merged) {
+            let span = self.span_of_key(heir.part, dropped.field());
+            let error = self.error(span, dropped.message("this file"));
+            return Err(error.with_help(dropped.help()));
         }
+        let has_own_kinds = heir.written.contains_key("kinds");
+        self.ignored.retain(|(it, _)| {
+            // Tables such as `values` are merged, so the ignored entry may still be there.
+            let is_replaced = heir.written.get(&it.field) == merged.get(&it.field);
+            !has_own_kinds && !is_replaced
+        });
+        for ignored in ignored_fields(&heir.written, &merged) {
+            let message = self.describe(&ignored, heir.part, has_own_kinds);
+            self.ignored.push((ignored, message));
+        }
+        self.raw = self.raw.overridden(&heir.raw, &heir.written, &merged);
+        self.written = merged;
+        self.unmerged.extend(heir.written);
         Ok(())
+    }
+
+    /// The message about an `ignored` field of the file with the index `part`.
+    fn describe(&self, ignored: &IgnoredField, part: usize, has_own_kinds: bool) -> String {
+        let IgnoredField { kind, field, path } = ignored;
+        let (file, text, span) = self.locate(self.span_of_key(part, field));
+        let line = text[..span.start].matches('\n').count() + 1;
+        let base = self.parts[part + 1].0.display();
+        let advice = if has_own_kinds {
+            format!("set `{field}` in the table [kinds.{kind}] of that file too")
+        } else {
+            format!(
+                "copy the kinds that you use into that file, and give [kinds.{kind}] the `{field}` that it should have"
+            )
+        };
+        format!(
+            "the kind {kind} would ignore `{path}` at {}:{line}, because it inherits its own `{field}` from {base}; {advice}",
+            file.display()
+        )
+    }
+
+    /// The span of a top-level `key` in the file with the index `part`.
+    fn span_of_key(&self, part: usize, key: &str) -> Range<usize> {
+        let part = self.parts[part].1.clone();
+        let keys: BTreeMap<toml::Spanned<String>, IgnoredAny> =
+            toml::from_str(&self.text[part.clone()]).unwrap_or_default();
+        let found = keys.keys().find(|it| it.get_ref() == key);
+        let span = found.map_or(0..0, toml::Spanned::span);
+        part.start + span.start..part.start + span.end
     }
 }
 

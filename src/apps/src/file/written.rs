@@ -7,7 +7,12 @@ use sha2::{Digest as _, Sha256};
 use toml::{Table, Value};
 use trellis_domain::KindName;
 
-use super::{AppFile, Content, inheritance::Heir, source::Source, with_nested};
+use super::{
+    AppFile, Content,
+    inheritance::{Heir, is_turned_off},
+    source::Source,
+    with_nested,
+};
 
 /// The fields that decide how a node runs and how it is asked.
 #[derive(Clone, Default)]
@@ -23,6 +28,12 @@ impl AppFile {
     /// The author may have saved the repetition, or meant a version of the system that lacks the value. Only the nodes can tell.
     pub(crate) fn implies(&self, key: &str) -> bool {
         self.written.implied.contains(key)
+    }
+
+    /// Notes on the keys of `identity` and `replica` that count only if the nodes report them.
+    #[doc(hidden)]
+    pub fn implied_key_notes(&self) -> &[String] {
+        &self.implied_key_notes
     }
 
     /// Whether a template names the address of cfgsync, from which its nodes then fetch their files.
@@ -147,7 +158,7 @@ fn implied_keys(merged: &Table, unmerged: &Table, kind: Option<&KindName>) -> BT
         let stated = own.and_then(|it| it.get(name)).or(unmerged.get(name));
         let table = merged.get(name).and_then(Value::as_table);
         for (key, value) in table.into_iter().flatten() {
-            if stated.and_then(|it| it.get(key)) != Some(value) {
+            if !is_turned_off(value) && stated.and_then(|it| it.get(key)) != Some(value) {
                 implied.insert(format!("{name}.{key}"));
             }
         }

@@ -24,6 +24,7 @@ mod dependency_failover;
 mod durability;
 mod ecosystem;
 mod explore;
+mod failed_commands;
 mod faults;
 mod first_files;
 #[cfg(feature = "grpc")]
@@ -31,6 +32,7 @@ mod grpc;
 mod help;
 mod histories;
 mod imported;
+mod inheritance;
 mod invariants;
 mod joining;
 mod kept;

@@ -192,26 +192,6 @@ fn a_node_is_not_ready_while_the_filter_of_its_probe_denies_it() {
 }
 
 #[test]
-fn a_check_that_is_not_inherited_is_named() {
-    let trellis = with_file(
-        "extends = 'base.toml'\nwatch.s = 'run echo id={{ node.name }}'\nidentity.node = 's/id'\nalarms.fail = ['B']",
-    );
-    trellis.write(
-        "apps/base.toml",
-        &format!(
-            "{SLEEPER}watch.s = 'run echo net=a'\nidentity.network = 's/net'\nalarms.fail = ['A']"
-        ),
-    );
-    let steps = "Given the application is \"mine\"\nAnd a cluster of 1 node";
-    assert_steps(
-        &trellis,
-        steps,
-        0,
-        &["does not inherit `identity.network`, the alarm \"A\""],
-    );
-}
-
-#[test]
 fn the_last_lines_before_an_upgrade_have_the_alarms_of_their_own_kind() {
     let trellis = with_file(
         r#"program = "sh"

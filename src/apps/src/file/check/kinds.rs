@@ -59,9 +59,8 @@ impl Checker<'_> {
         };
         let mut app = self.check(raw, None, &neighbours)?;
         app.written = Written::of(self.source, None);
-        let mut notes = self.source.dropped_checks.clone();
         let heir = self.source.file().display().to_string();
-        notes.extend(app.written.note(&heir, &Written::default()));
+        let mut notes = Vec::from_iter(app.written.note(&heir, &Written::default()));
         app.phrases = WrittenPhrase::all(self.source);
         let mut files = BTreeMap::new();
         for (kind, merged) in &kinds {
@@ -70,12 +69,12 @@ impl Checker<'_> {
             let own = raw.kinds[kind.as_str()].get_ref();
             file.inherits = (own.program.is_none(), own.image.is_none());
             file.written = Written::of(self.source, Some(kind));
+            file.refusal = self.source.refusal_of_kind(kind.as_str());
             let heir = format!("the kind {kind}");
-            notes.extend(dropped_checks(&heir, written, &file.written.fields));
             notes.extend(file.written.note(&heir, &app.written));
             files.insert(kind.clone(), file);
         }
-        app.dropped_checks = notes;
+        app.implied_key_notes = notes;
         self.check_roles(raw, &kinds)?;
         // What one kind uses, the cluster has.
         let all = || std::iter::once(&app).chain(files.values());
@@ -142,6 +141,13 @@ impl Checker<'_> {
             }
             let mut fields = written.clone();
             Heir::Kind.merge(&mut fields, keys.clone());
+            // A kind that ignores a field is refused where it is used, with better advice.
+            if self.source.refusal_of_kind(name).is_none()
+                && let Some(dropped) = dropped_checks(written, &fields)
+            {
+                let message = dropped.message(&format!("the kind {name}"));
+                return Err(self.at(kind.span(), message).with_help(dropped.help()));
+            }
             let mut file = raw.overridden(kind.get_ref(), &keys, &fields);
             file.drop_uses_of_lost_ports(raw, kind.get_ref());
             merged.insert(self.word(name, kind.span())?, file);
