@@ -25,6 +25,7 @@ use trellis_observation::{
 
 use crate::{
     Journal, NodeSources, OperationError, OperationHooks, Tasks, Timeline,
+    checks::Checks,
     faults::Links,
     kept::Kept,
     logs::NodeLogs,
@@ -70,6 +71,8 @@ pub(crate) struct Inner {
     pub(crate) pending_starts: Arc<()>,
     pub(crate) hooks: OperationHooks,
     pub(crate) supervision: SupervisionState,
+    /// Set by the first recovery of a node.
+    pub(crate) checks: OnceLock<Arc<Checks>>,
     /// Held while an announced node starts, since its files must list exactly the members.
     pub(crate) announcing: tokio::sync::Mutex<()>,
 }
@@ -164,6 +167,7 @@ impl Cluster {
                 pending_starts: Arc::default(),
                 hooks: OperationHooks::default(),
                 supervision: SupervisionState::default(),
+                checks: OnceLock::new(),
                 announcing: tokio::sync::Mutex::default(),
             }),
         };
@@ -343,6 +347,8 @@ impl Cluster {
     pub async fn halt(&self) {
         // The tasks are cancelled after an interruption, and after an earlier call.
         if !self.inner.tasks.token().is_cancelled() {
+            let checks = Box::pin(self.finish_checks());
+            self.inner.tasks.token().run_until_cancelled(checks).await;
             if let Some(links) = self.inner.links.get().filter(|_| self.name().is_none()) {
                 links.finish().await;
             }

@@ -3,6 +3,7 @@
 //! A [`Run`] owns the life of its clusters, for features, scenarios and `trellis up` alike.
 //! Steps access the nodes of a scenario through [`Cluster`], which checks ownership, capability and state before each operation.
 
+mod checks;
 mod cluster;
 mod crash_data;
 mod crashes;
@@ -46,5 +47,5 @@ pub use sources::NodeSources;
 pub use supervision::ClusterSupervision;
 pub use supervision::state::CrashRecord;
 pub use tasks::{TaskFailure, Tasks};
-pub use timeline::{FaultKind, FaultPeriod, Member, Timeline, TimelineView};
+pub use timeline::{FaultKind, FaultPeriod, Member, RunningLoad, Timeline, TimelineView};
 pub use trellis_bootstrap::SharedInventory;

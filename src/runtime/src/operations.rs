@@ -83,17 +83,20 @@ impl Cluster {
         self.record_state(&permit, took, NodeState::Paused, "")
     }
 
-    /// Resumes a node.
+    /// Resumes a node, once each running load has had a request during the pause.
     ///
     /// # Errors
     /// A refusal, or a failed resume.
     pub async fn resume(&self, name: &NodeName) -> Result<(), OperationError> {
         let permit = self.permit(name, Operation::Resume)?;
+        self.timeline().await_load_in_outages().await;
         let ((), took) = self.execute(&permit, |node| node.resume(&permit)).await?;
         self.record_state(&permit, took, NodeState::Running, "")
     }
 
     /// Starts a stopped node with its old data, and waits until it is ready.
+    ///
+    /// The node stays down until each running load has had a request during the outage.
     ///
     /// # Errors
     /// A refusal, or a node that ends or is not ready before the scenario's deadline. The error contains its log.

@@ -2,12 +2,9 @@
 
 use trellis_bootstrap::{BootstrapError, Instance};
 use trellis_clock::Instant;
-use trellis_domain::{NodeHandle, Permit, VerdictKind};
+use trellis_domain::{NodeHandle, Permit};
 
-use crate::{
-    Cluster, FaultKind, OperationError,
-    excuses::{Excuses, Symptom},
-};
+use crate::{Cluster, FaultKind, OperationError};
 
 /// One start of a node that has run before.
 pub(crate) struct Restart<'a> {
@@ -53,6 +50,7 @@ impl<'a> Restart<'a> {
         let Self { cluster, permit } = *self;
         let name = permit.name();
         let node = permit.node();
+        Box::pin(cluster.timeline().await_load_in_outages()).await;
         let supervision = cluster.supervision();
         Box::pin(supervision.copy_crash_data(name)).await;
         let are_expected = supervision.may_crash(name) || supervision.may_refuse(name);
@@ -81,7 +79,7 @@ impl<'a> Restart<'a> {
             Ok(node) => {
                 cluster.timeline().set(FaultKind::Removal, name, false);
                 cluster.note_ready(name);
-                Box::pin(self.confirm_checks(&node)).await;
+                Box::pin(cluster.confirm_checks(&node)).await;
                 return Ok(node);
             }
             Err(error) if !cluster.supervision().may_refuse(name) => {
@@ -104,36 +102,5 @@ impl<'a> Restart<'a> {
             "{name} refused to start with its damaged data: {how}"
         ));
         Ok(cluster.node(name)?)
-    }
-
-    /// Fails the scenario if a check of the application does not hold for a `node` that has recovered, unless a fault excuses that.
-    async fn confirm_checks(&self, node: &NodeHandle) {
-        let cluster = self.cluster;
-        let provisioning = cluster.app().provisioning();
-        let Some(provisioning) = provisioning.filter(|_| cluster.is_ours(node)) else {
-            return;
-        };
-        let begun_us = cluster.timeline().now_us();
-        let Some(failed) = provisioning.failed_check(node).await else {
-            return;
-        };
-        let (check, seen) = (failed.name, failed.seen);
-        let (name, view) = (node.name(), cluster.timeline().view());
-        let mut faults = view.during(begun_us, cluster.timeline().now_us());
-        let is_disturbed = faults.any(|it| it.affects(name) && it.begin_us > begun_us)
-            || Excuses(&view).of(name, Symptom::Failure).is_some();
-        if is_disturbed || cluster.supervision().may_refuse(name) {
-            cluster.tell(format!(
-                "note: the check {check} fails on {name}, which a fault may explain: {seen}"
-            ));
-        } else if !failed.is_answered {
-            let text = format!(
-                "the check {check} gets no answer after a recovery: {name}: {seen}; if it needs longer, give it `answer_within`"
-            );
-            cluster.journal().failed(VerdictKind::Inconclusive, text);
-        } else {
-            let text = format!("the check {check} fails after a recovery: {name}: {seen}");
-            cluster.journal().failed(VerdictKind::Violation, text);
-        }
     }
 }

@@ -4,6 +4,7 @@
 //! Operations write it before they return. Histories, workloads and invariants read it, and keep no copy.
 
 mod cuts;
+mod loads;
 pub(crate) mod view;
 
 use std::{iter, sync::Arc, time::Duration, time::Instant};
@@ -16,6 +17,7 @@ use trellis_domain::{Impact, NodeName, Operation};
 use trellis_network::NetworkFault;
 use trellis_report::{Fact, Finding};
 
+pub use loads::RunningLoad;
 pub use view::{FaultKind, FaultPeriod, Member, TimelineView};
 
 use crate::Journal;
@@ -31,6 +33,8 @@ pub struct Timeline {
     dependents: Vec<SharedView>,
     /// Those of all dependencies of the scenario.
     dependencies: Arc<Mutex<Vec<SharedView>>>,
+    /// The running loads of all clusters of the scenario.
+    loads: Arc<Mutex<Vec<loads::LatestRequest>>>,
     /// Tells its nodes from those of other dependencies.
     number: usize,
 }
@@ -54,6 +58,7 @@ impl Timeline {
             view: watch::Sender::new(Arc::new(view)),
             dependents: Vec::new(),
             dependencies: Arc::default(),
+            loads: Arc::default(),
             number: 0,
         }
     }
@@ -109,6 +114,7 @@ impl Timeline {
         Self {
             dependents: self.views().cloned().collect(),
             dependencies: Arc::clone(&self.dependencies),
+            loads: Arc::clone(&self.loads),
             number: all.len(),
             ..own
         }

@@ -89,8 +89,13 @@ impl Load {
             workloads.spawn(name, async move { workload.run(&context).await });
         }
         let mut failures = Vec::new();
+        let time_is_over = async {
+            sleep(self.run_for).await;
+            // A node may have gone down after the last request.
+            context.cluster.timeline().await_load_in_outages().await;
+        };
         tokio::select! {
-            () = sleep(self.run_for) => {}
+            () = time_is_over => {}
             () = context.interrupt.cancelled() => {}
             failure = workloads.failure() => failures.push(failure),
             failure = watches.failure() => failures.push(failure),

@@ -7,6 +7,7 @@ mod backend;
 mod edges;
 mod histories;
 mod latency;
+mod outages;
 mod periods;
 mod play;
 mod products;

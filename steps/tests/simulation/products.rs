@@ -176,17 +176,6 @@ fn no_fault_excuses_a_failed_request() {
 }
 
 #[test]
-fn a_fault_between_two_requests_is_named() {
-    let load = "When I keep sending GET /items 1 times a second to the proxy node";
-    let fault = "And I pause NODE_1\nAnd I resume NODE_1";
-    check(
-        &[load, WAIT, fault, WAIT, NONE_FAILED],
-        Pass,
-        "raise the rate",
-    );
-}
-
-#[test]
 fn only_a_wait_for_one_node_leaves_an_answer() {
     for (nodes, expected) in [
         ("the proxy node", Violation),

@@ -1,5 +1,9 @@
 //! The checks after a recovery, and writes that a store refuses or cannot read back.
 
+use std::time::Duration;
+
+use tokio::time::Instant;
+
 use crate::{
     play::{
         Verdict::{self, Inconclusive, Pass, Violation},
@@ -54,6 +58,61 @@ fn a_check_blames_a_recovery_only_if_it_has_held_and_now_fails() {
             (request.path == "/whole").then(|| response.clone())
         });
     }
+}
+
+/// Restarts NODE_1 while it is isolated, and goes on with `steps`. Its check fails from [`BREAK`] until `POST /repair`, and for `delay` longer.
+#[track_caller]
+fn check_postponed(app: &str, steps: &str, delay: Duration, verdict: Verdict, text: &str) {
+    let steps = format!(
+        "Given a cluster of 3 nodes\nWhen I isolate NODE_1\n{BREAK}\nAnd I restart NODE_1\n{steps}"
+    );
+    let app = format!("{app}\nchecks.whole = 'GET /whole'");
+    let mut whole_from = None;
+    let mut is_untouched = true;
+    let outcome = play(&steps, &app, move |request| {
+        match &*request.path {
+            "/break" => is_untouched = false,
+            "/repair" => whole_from = Some(Instant::now() + delay),
+            _ => {}
+        }
+        let is_whole = is_untouched || whole_from.is_some_and(|it| it <= Instant::now());
+        if request.path == "/whole" && !is_whole {
+            return Response::new(500, "torn");
+        }
+        Response::ok("")
+    });
+    let message = &outcome.message;
+    assert_eq!(outcome.verdict, verdict, "{steps}\n{message}");
+    assert!(message.contains(text), "{steps}\n{message}");
+}
+
+#[test]
+fn an_excused_check_runs_again_when_its_fault_has_ended() {
+    let fails = "the check whole fails after a recovery";
+    let heal = "And I heal the network";
+    let repair = "And I send POST /repair to NODE_1";
+    let (stop, wait) = ("And I stop all nodes", "And the cluster runs for 1 minute");
+    let advice = "end the isolation of NODE_1";
+    for (steps, verdict, text) in [
+        (&[heal][..], Violation, fails),
+        (&[heal, stop], Violation, fails),
+        (&[heal, wait, repair], Violation, fails),
+        (&[repair, heal], Pass, ""),
+        (&[repair, heal, stop], Pass, ""),
+        (&[wait], Inconclusive, advice),
+        (&[repair], Inconclusive, advice),
+        (&["And I kill NODE_1", heal], Inconclusive, "end the kill"),
+    ] {
+        check_postponed("", &steps.join("\n"), Duration::ZERO, verdict, text);
+    }
+}
+
+#[test]
+fn a_repeated_check_gets_the_declared_time_to_recover() {
+    let steps = "And I send POST /repair to NODE_1\nAnd I heal the network";
+    let delay = Duration::from_secs(30);
+    check_postponed("failover_within = '45s'", steps, delay, Pass, "");
+    check_postponed("", steps, delay, Violation, "torn");
 }
 
 #[test]

@@ -89,6 +89,8 @@ pub struct FaultPeriod {
     pub(crate) link: Option<[NodeName; 2]>,
     /// What has caused a fault of one node, such as `kill` or the name of a declared fault.
     pub(crate) cause: Option<String>,
+    /// When the node was first known to be down or paused. A stop begins long before that.
+    pub(super) down_us: Option<u64>,
     number: usize,
     name: String,
     /// Its operation has begun, and the state of the node does not show it yet.
@@ -232,6 +234,9 @@ impl TimelineView {
                 }
                 _ => self.set(kind, node, is_dependency, is_open, at_us),
             }
+            if is_open && let Some(index) = self.find(kind, node, is_dependency) {
+                self.faults[index].down_us.get_or_insert(at_us);
+            }
         }
     }
 
@@ -351,6 +356,7 @@ impl TimelineView {
             },
             link: None,
             cause: None,
+            down_us: None,
             nodes,
             is_of_dependency,
             begin_us,

@@ -40,6 +40,7 @@ impl Latency {
                 self.within
             )));
         }
+        context.cluster.timeline().await_load_in_outages().await;
         let share = Share::from_percent(self.percent);
         let evidence = context.latencies().judge(share, self.within).await?;
         if let Some(node) = unasked_target(context, &evidence) {

@@ -8,7 +8,7 @@ use trellis_macros::async_trait;
 use super::latency::unasked_target;
 use crate::{
     Context, Expectation, StepError, StepResult,
-    latency::{FirstFailure, Tally, micros},
+    latency::{FirstFailure, Tally},
 };
 
 /// Each of the [`Requests`](crate::Requests) has succeeded. No fault excuses a failure.
@@ -22,6 +22,7 @@ impl NoFailedRequest {
     /// # Errors
     /// A request that failed or could not be sent, or a target without a request.
     pub async fn check(&self, context: &Context) -> StepResult<Evidence> {
+        context.cluster.timeline().await_load_in_outages().await;
         let latencies = context.latencies();
         let tally = latencies.tally_until_failure().await;
         if tally.failed() > 0 {
@@ -31,33 +32,12 @@ impl NoFailedRequest {
         let answers = tally.nodes.iter().map(|node| (&node.name, node.answered()));
         let evidence = Evidence::of_answers(answers, tally.duration);
         let evidence = evidence.map_err(|_| StepError::inconclusive("no request was sent"))?;
-        note_missed_faults(context, &tally);
         match unasked_target(context, &evidence) {
             Some(node) => Err(StepError::inconclusive(format!(
                 "{node} has had no request yet; let the load run longer"
             ))),
             None => Ok(context.cluster.with_left_out(evidence)),
         }
-    }
-}
-
-/// A fault that fits between two requests may have met none.
-fn note_missed_faults(context: &Context, tally: &Tally) {
-    let cluster = &context.cluster;
-    let duration_us = micros(tally.duration);
-    let interval_us = duration_us / tally.due().max(1);
-    let now_us = cluster.timeline().now_us();
-    let view = cluster.timeline().view();
-    let mut faults = view.during(now_us.saturating_sub(duration_us), now_us);
-    if let Some(fault) = faults.find(|it| {
-        it.end_us
-            .is_some_and(|end_us| end_us < it.begin_us + interval_us)
-    }) {
-        let note = format!(
-            "the {fault} was shorter than the time between two requests; raise the rate to test it"
-        );
-        cluster.progress().note(&format!("note: {note}"));
-        cluster.journal().note(note);
     }
 }
 

@@ -230,7 +230,7 @@ impl Requests {
             StepResult::Ok(Arc::new(Naming { value, chain }))
         });
         let naming = naming.transpose()?;
-        let sent = thread::run(Sender::run(Job {
+        let job = Job {
             per_second: rate,
             mode,
             targets: targets.subscribe(),
@@ -241,7 +241,8 @@ impl Requests {
             first_success: self.answered.clone(),
             blame: Arc::clone(&self.blame),
             naming: naming.clone(),
-        }));
+        };
+        let sent = thread::run(Sender::run(job, context.cluster.timeline().add_load()));
         let recovery = |end_us: u64| {
             // The last request of each node was due in the last round.
             let round_us = micros(Duration::from_secs(find_targets().len() as u64) / rate) + 1;

@@ -11,6 +11,7 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use trellis_apps::RepeatedRequest;
 use trellis_domain::{NodeName, VerdictKind};
+use trellis_runtime::RunningLoad;
 
 use super::{
     delivery::Delivery,
@@ -79,6 +80,8 @@ pub(super) struct Sender {
     job: Job,
     schedule: Schedule,
     pace: Pace,
+    /// When the latest request was due that was sent, or that no node could take.
+    latest_due: Option<Instant>,
     /// The position of the last target that got a request.
     position: usize,
     /// Those of the nodes that get commands.
@@ -102,11 +105,12 @@ pub(super) struct Sender {
 
 impl Sender {
     /// Sends until the job is stopped, and judges the requests. The outer error is that of a sender that cannot go on.
-    pub(super) async fn run(job: Job) -> StepResult<StepResult<Remarks>> {
+    pub(super) async fn run(job: Job, load: RunningLoad) -> StepResult<StepResult<Remarks>> {
         let mut sender = Self {
             schedule: Schedule::new(job.per_second),
             pace: job.latencies.pace(job.per_second),
             job,
+            latest_due: None,
             position: 0,
             turns: BTreeMap::new(),
             in_flight: JoinSet::new(),
@@ -122,8 +126,13 @@ impl Sender {
         };
         while !sender.job.stop.is_cancelled() {
             sender.send_due(Instant::now());
+            if let Some(due) = sender.latest_due {
+                load.note_request(due);
+            }
             sender.wait(Some(sender.schedule.next_due())).await?;
         }
+        // No further request will be due, so no outage should wait for one.
+        drop(load);
         let end = Instant::now();
         while sender.schedule.backlog(end) > 0 {
             sender.send_due(end);
@@ -181,6 +190,7 @@ impl Sender {
             self.position = (self.position + 1) % targets.len();
             let (node, request) = &targets[self.position];
             let entry = self.job.latencies.enter(*node, self.schedule.take(1));
+            self.latest_due = Some(entry.due());
             let turn = request.is_command().then(|| {
                 let name = request.client().node().name().clone();
                 Arc::clone(self.turns.entry(name).or_default())
@@ -208,6 +218,7 @@ impl Sender {
             "no node is running that could take it".to_owned()
         };
         let due = self.schedule.take(backlog);
+        self.latest_due = Some(due);
         (self.job.latencies).enter_unsent(backlog, due, reason.clone());
         self.job.delivery.fail(None, backlog, due);
         self.job.delivery.requests.leave_unsent(backlog);

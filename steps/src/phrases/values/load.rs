@@ -49,6 +49,7 @@ pub(crate) fn checked_rate(rate: Count) -> Result<u32, String> {
 /// Sends the request at a constant rate until the scenario ends, or until `I stop sending`.
 /// Requests go in turn to the running nodes that have the port, and do not wait for earlier responses. A command [waits for the previous one](load.md#skipped-requests) to its node.
 /// The step itself waits for the first success, for 10 seconds or a longer `answer_within`, so start the load before any fault.
+/// A node that goes down [stays down until the next request is due](load.md#load-during-an-outage).
 /// Write `{{ sequence }}` or `{{ uuid() }}` for a value that is different in each request.
 ///
 /// The scenario fails at its end if more than half of the requests failed or could not be sent.
@@ -295,6 +296,10 @@ pub(crate) async fn start(
 #[when(expr = "I stop sending")]
 async fn stop_sending(world: &mut TrellisWorld) -> StepResult {
     let load = current_load(world)?;
+    let timeline = load.context.cluster.timeline();
+    world
+        .interruptible(timeline.await_load_in_outages())
+        .await?;
     let senders = std::mem::take(&mut *load.senders());
     if senders.is_empty() {
         return Err(StepError::mistake(
