@@ -91,7 +91,9 @@ impl Cluster {
         let permit = self.permit(name, Operation::Resume)?;
         self.timeline().await_load_in_outages().await;
         let ((), took) = self.execute(&permit, |node| node.resume(&permit)).await?;
-        self.record_state(&permit, took, NodeState::Running, "")
+        self.record_state(&permit, took, NodeState::Running, "")?;
+        self.timeline().let_awaited_requests_end().await;
+        Ok(())
     }
 
     /// Starts a stopped node with its old data, and waits until it is ready.

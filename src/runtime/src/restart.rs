@@ -80,6 +80,7 @@ impl<'a> Restart<'a> {
                 cluster.timeline().set(FaultKind::Removal, name, false);
                 cluster.note_ready(name);
                 Box::pin(cluster.confirm_checks(&node)).await;
+                Box::pin(cluster.timeline().let_awaited_requests_end()).await;
                 return Ok(node);
             }
             Err(error) if !cluster.supervision().may_refuse(name) => {

@@ -33,8 +33,7 @@ pub struct Timeline {
     dependents: Vec<SharedView>,
     /// Those of all dependencies of the scenario.
     dependencies: Arc<Mutex<Vec<SharedView>>>,
-    /// The running loads of all clusters of the scenario.
-    loads: Arc<Mutex<Vec<loads::LatestRequest>>>,
+    loads: Arc<Mutex<loads::Loads>>,
     /// Tells its nodes from those of other dependencies.
     number: usize,
 }

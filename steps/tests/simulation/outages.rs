@@ -90,7 +90,7 @@ fn a_rolling_restart_passes_and_waits_at_most_one_interval_for_each_node() {
     assert!(without_load < Duration::from_secs(1), "{without_load:?}");
     assert!(with_load > Duration::from_secs(2), "{with_load:?}");
     assert!(
-        with_load <= without_load + Duration::from_secs(3),
+        with_load <= without_load + Duration::from_millis(3_100),
         "{with_load:?}"
     );
 }

@@ -8,20 +8,35 @@ use tokio::{sync::watch, time::Instant};
 
 use super::Timeline;
 
-/// When the latest request of one load was due, in the time of the timeline.
-pub(super) type LatestRequest = watch::Receiver<u64>;
+/// The running loads of all clusters of a scenario.
+#[derive(Debug, Default)]
+pub(super) struct Loads {
+    all: Vec<watch::Receiver<Progress>>,
+    /// When the last wait for a request ended.
+    awaited_us: Option<u64>,
+}
+
+#[derive(Debug, Default)]
+struct Progress {
+    /// When the latest request was due.
+    due_us: u64,
+    has_open_requests: bool,
+}
 
 /// A load that outages wait for, until this value is dropped.
 #[derive(Debug)]
 pub struct RunningLoad {
     timeline: Timeline,
-    latest_due_us: watch::Sender<u64>,
+    progress: watch::Sender<Progress>,
 }
 
 impl RunningLoad {
-    /// Reports that the request which was `due` has been sent, or has found no running node.
-    pub fn note_request(&self, due: Instant) {
-        self.latest_due_us.send_replace(self.timeline.time_us(due));
+    /// Reports when the latest request was `due` that has been sent or has found no running node.
+    pub fn report(&self, due: Instant, has_open_requests: bool) {
+        self.progress.send_replace(Progress {
+            due_us: self.timeline.time_us(due),
+            has_open_requests,
+        });
     }
 }
 
@@ -29,13 +44,13 @@ impl Timeline {
     /// Registers a load that sends requests at a constant rate.
     #[doc(hidden)]
     pub fn add_load(&self) -> RunningLoad {
-        let (latest_due_us, latest) = watch::channel(0);
+        let (progress, receiver) = watch::channel(Progress::default());
         let mut loads = self.loads.lock();
-        loads.retain(|load| load.has_changed().is_ok());
-        loads.push(latest);
+        loads.all.retain(|load| load.has_changed().is_ok());
+        loads.all.push(receiver);
         RunningLoad {
             timeline: self.clone(),
-            latest_due_us,
+            progress,
         }
     }
 
@@ -49,11 +64,33 @@ impl Timeline {
         // request that came between two kills has not seen both nodes down.
         let whole = self.dependents.last().unwrap_or(&self.view);
         let since_us = whole.borrow().open().filter_map(|it| it.down_us).max();
-        let Some(since_us) = since_us else { return };
-        let loads = self.loads.lock().clone();
-        for mut load in loads {
-            // An error means that the load has stopped.
-            let _ = load.wait_for(|due_us| *due_us > since_us).await;
+        if let Some(since_us) = since_us
+            && self.await_loads(|it| it.due_us > since_us).await
+        {
+            self.loads.lock().awaited_us = Some(self.now_us());
         }
+    }
+
+    /// Waits until the requests that an outage has waited for have ended, or the next are due.
+    ///
+    /// Call it when the node is back. Otherwise a rolling restart of fast nodes would always stop
+    /// the next node just as it gets such a request.
+    pub(crate) async fn let_awaited_requests_end(&self) {
+        let awaited_us = self.loads.lock().awaited_us;
+        if let Some(awaited_us) = awaited_us {
+            self.await_loads(|it| !it.has_open_requests || it.due_us > awaited_us)
+                .await;
+        }
+    }
+
+    /// Waits until each load `is_ready` or has stopped. Returns whether it had to wait.
+    async fn await_loads(&self, is_ready: impl Fn(&Progress) -> bool) -> bool {
+        let mut loads = self.loads.lock().all.clone();
+        loads.retain(|load| load.has_changed().is_ok() && !is_ready(&load.borrow()));
+        for load in &mut loads {
+            // An error means that the load has stopped.
+            let _ = load.wait_for(&is_ready).await;
+        }
+        !loads.is_empty()
     }
 }

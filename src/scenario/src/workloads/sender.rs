@@ -127,7 +127,7 @@ impl Sender {
         while !sender.job.stop.is_cancelled() {
             sender.send_due(Instant::now());
             if let Some(due) = sender.latest_due {
-                load.note_request(due);
+                load.report(due, !sender.in_flight.is_empty());
             }
             sender.wait(Some(sender.schedule.next_due())).await?;
         }
