@@ -13,7 +13,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use readable::shortened;
+use readable::shortened_in_middle;
 use tokio::sync::Notify;
 use trellis_apps::{Call, ErrorKind, NodeClient, Response, Section, Streams, Window};
 use trellis_clock::{Instant, sleep};
@@ -343,10 +343,8 @@ impl Expectation {
 
     fn failed(&self, response: &Response) -> Tested {
         let Response { client, answer, .. } = response;
-        let beginning = || shortened(&response.masked(answer.text.trim()), SHOWN_CHARS_MAX);
-        let body = response
-            .last_events(SHOWN_CHARS_MAX)
-            .unwrap_or_else(beginning);
+        let text = || shortened_in_middle(&response.masked(answer.text.trim()), SHOWN_CHARS_MAX);
+        let body = response.last_events(SHOWN_CHARS_MAX).unwrap_or_else(text);
         let body = body.replace('\n', " ");
         let seen = format!(
             "the answer is {}: {}{}",

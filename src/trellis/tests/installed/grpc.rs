@@ -122,6 +122,39 @@ fn a_stream_has_the_status_with_which_its_node_ends_it() {
 }
 
 #[test]
+fn a_method_that_takes_and_gives_streams_can_be_ended() {
+    let chat = r#"SEND grpc test.Echo/Chat: {"text": "a"}"#;
+    let steps = [
+        chat,
+        "I close grpc test.Echo/Chat to WEB",
+        "the answer has status = OK",
+        "the answer has /0/text = a",
+        chat,
+        "I send grpc test.Echo/Chat to WEB, expecting OK",
+        "the answer has `length` = 1",
+    ];
+    check(&steps, 0, PASSED);
+}
+
+#[test]
+fn an_open_call_may_still_send_a_trailer() {
+    let steps = [
+        "I send grpc test.Echo/Follow to WEB",
+        r#"the answer has headers`has("page")` = false"#,
+    ];
+    check(&steps, 1, &["may send more metadata", INCONCLUSIVE]);
+}
+
+#[test]
+fn the_name_of_a_field_in_its_proto_file_is_a_mistake_in_a_response() {
+    let steps = [
+        r#"SEND grpc test.Echo/Say: {"order_id": 7}"#,
+        "the answer has /order_id = 7",
+    ];
+    check(&steps, 1, &["write /orderId", MISTAKE]);
+}
+
+#[test]
 fn a_call_that_a_wait_has_read_to_its_end_is_not_taken_for_a_new_one() {
     let wait = "WEB answers grpc test.Echo/List with OK within 30 seconds";
     let again = "I send grpc test.Echo/List to WEB, expecting OK";

@@ -267,9 +267,17 @@ fn in_calls(secret: &str, method: &str) -> Vec<Leak> {
     ]
     .concat();
     let error = |name, field| {
-        call(name, empty(), &[("grpc-status", "10".to_owned()), field])
-            .expecting(", expecting ABORTED")
-            .beside()
+        call(
+            name,
+            if method == "List" {
+                empty()
+            } else {
+                Vec::new()
+            },
+            &[("grpc-status", "10".to_owned()), field],
+        )
+        .expecting(", expecting ABORTED")
+        .beside()
     };
     vec![
         call("a field", message_frame(false, &known), &[]),

@@ -1,7 +1,7 @@
 //! Answers: These assertions check *the answer*, which is the last response or the output of the last command.
 
 use cucumber::gherkin::Step;
-use readable::{is_received, shortened};
+use readable::{is_received, shortened, shortened_in_middle};
 use trellis_apps::{Part, Section};
 use trellis_domain::{Evidence, VerdictKind};
 use trellis_harness::{
@@ -317,7 +317,10 @@ async fn check_text(world: &mut TrellisWorld, relation: Relation, expected: &Tex
         return world.passed(evidence);
     }
     let expected = abridged(&shown);
-    let text = abridged(&response.masked(response.answer.text.trim()));
+    let text = shortened_in_middle(
+        &response.masked(response.answer.text.trim()),
+        SHOWN_CHARS_MAX,
+    );
     Err(StepError::violation(format!(
         "expected the answer {goal} {expected:?}; the answer was {text:?}"
     )))

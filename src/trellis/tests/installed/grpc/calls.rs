@@ -12,6 +12,7 @@ use trellis_requests::grpc::Part;
 use super::{
     INCONCLUSIVE, MISTAKE, PASSED,
     scripted::{Node, Reply, field},
+    server::FOLDER,
 };
 
 pub(super) const GET: &str = "I send grpc store.Store/Get to WEB";
@@ -112,7 +113,9 @@ fn a_response_beyond_a_limit_names_that_limit() {
         small.clone().ok().trailer("notes", &large),
         small.header("notes", &large).ok(),
     ] {
-        Node::replying(reply).check(&[GET], 1, &["limit of 4 MiB", INCONCLUSIVE]);
+        // Encoding megabytes of metadata takes a debug build many seconds on a busy machine.
+        let settings = format!("protos = ['{FOLDER}/store.proto']\nanswer_within = '5m'");
+        Node::replying(reply).check_with(&settings, &[GET], 1, &["limit of 4 MiB", INCONCLUSIVE]);
     }
 }
 

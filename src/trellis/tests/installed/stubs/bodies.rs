@@ -28,10 +28,11 @@ pub(super) fn assert_after(
     let mut sending = format!("Given the application is \"stub\"\n{ONE}\n");
     for (index, request) in requests.iter().enumerate() {
         let file = trellis.path(&format!("request-{index}"));
-        fs::write(&file, request).unwrap();
+        fs::write(file.with_extension("http"), request).unwrap();
         let socket = "/dev/tcp/127.0.0.1/{{ node.http.port }}";
+        // The folder of a failure would get a copy of a file that the command names in full.
         let step = format!(
-            "When I run \"bash -c 'cat {} >{socket}'\" on NODE_1\n",
+            "When I run \"bash -c 'cat {}.* >{socket}'\" on NODE_1\n",
             file.display()
         );
         sending += &step;
