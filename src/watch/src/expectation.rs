@@ -58,6 +58,8 @@ pub struct Expectation {
     streams: Mutex<BTreeMap<NodeName, Followed>>,
     /// The results that no further poll can change: a stream has had the text, or is too large.
     settled: Mutex<BTreeMap<NodeName, Outcome>>,
+    /// For an assertion about a period: how many older messages of each stream it leaves out.
+    skipped: Mutex<BTreeMap<NodeName, usize>>,
     /// Signals each new entry of `settled`.
     has_settled: Notify,
 }
@@ -103,6 +105,7 @@ impl Expectation {
                 Section::of(&it.value) == Some(Section::Body) && it.looks_for_one_message()
             }),
             scope: OnceLock::new(),
+            skipped: Mutex::default(),
             has_settled: Notify::new(),
             condition,
             is_lasting: false,
@@ -214,6 +217,12 @@ impl Expectation {
             took,
         };
         if self.is_met(call.request(), &outcome) {
+            if let Some(condition) = &self.condition
+                && !self.is_lasting
+                && Section::of(&condition.value) == Some(Section::Body)
+            {
+                call.note_awaited(condition);
+            }
             self.polled.lock().remove(node);
             *self.met_by.lock() = Some(polled);
         } else {
@@ -304,7 +313,9 @@ impl Expectation {
         );
         if holds && has_error && !response.is_error_at(value, &part) && !self.scope().is_read_later
         {
-            return self.failed(response);
+            let (holds, seen) = self.failed(response)?;
+            let advice = "the condition holds, but the response is an error; if you expect that, let the condition read the error too";
+            return Ok((holds, format!("{seen}; {advice}")));
         }
         *traced = json::Value::String(response.shown_part(value, found, TRACED_CHARS_MAX));
         let seen = format!(

@@ -177,25 +177,27 @@ impl Condition {
             || self.expects_true() && self.quantifier_of_items() == Some(Quantifier::Any)
     }
 
-    /// Whether the condition forbids certain messages, as `all(..)` and a count of 0 do.
+    /// Whether one message can make the condition false, whatever other messages a stream has.
     pub fn forbids_messages(&self) -> bool {
-        let Some(code) = self.value.filter() else {
-            return matches!(&self.test, Test::Equals(Value::Array(list)) if list.is_empty());
-        };
-        self.expects_nothing()
-            || self.expects_true()
-                && (self.quantifier_of_items() == Some(Quantifier::All)
-                    || Shape::new(code).ends_in_negation)
+        match self.quantifier_of_items() {
+            Some(Quantifier::All) => self.expects_true(),
+            Some(Quantifier::Any) => self.expects_nothing(),
+            None => false,
+        }
     }
 
     /// Whether a message that is missing from a stream could make the condition false.
     pub fn needs_all_messages(&self) -> bool {
-        let is_about_one = self.value.filter().is_none()
+        !self.names_one_message() && !self.looks_for_one_message()
+    }
+
+    /// Whether its pointer leads into one message of a stream, as `/0/event` does.
+    pub fn names_one_message(&self) -> bool {
+        self.value.filter().is_none()
             && self
                 .value
                 .pointer()
-                .is_some_and(|pointer| pointer.len() > 1);
-        !is_about_one && !self.looks_for_one_message()
+                .is_some_and(|pointer| pointer.len() > 1)
     }
 
     /// Whether `found` meets it by something that is present, which more data could not undo.
@@ -229,7 +231,7 @@ impl Condition {
     }
 
     /// Whether its operator is `<` or `<=`.
-    pub(super) fn is_upper_bound(&self) -> bool {
+    pub fn is_upper_bound(&self) -> bool {
         matches!(self.test, Test::Ordered(orders, _) if orders.contains(&Ordering::Less))
     }
 

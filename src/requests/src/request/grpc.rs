@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use futures::{future::BoxFuture, stream::BoxStream};
 use node_http::{Connections, TlsConfig};
 use reqwest::header::HeaderMap;
@@ -154,6 +155,13 @@ impl Request {
 pub fn is_about_names(condition: &Condition) -> bool {
     let results = STATUSES.map(|name| condition.test(Some(&name.into())).ok());
     results.contains(&Some(true)) && results.contains(&Some(false))
+}
+
+/// Whether a field of the type `bytes`, which the `json` of a message has as Base64, contains `text`.
+pub fn has_in_bytes(json: &str, text: &str) -> bool {
+    json.split('"')
+        .filter_map(|string| BASE64_STANDARD.decode(string).ok())
+        .any(|bytes| data::text::has_text(&String::from_utf8_lossy_owned(bytes), text))
 }
 
 /// The JSON name that protobuf derives from the name of a field: `order_id` becomes `orderId`.

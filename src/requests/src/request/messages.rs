@@ -266,6 +266,12 @@ impl Messages {
         self.items().nth(index)?.value().pointer(rest).cloned()
     }
 
+    /// Whether `pointer` leads into the message at `index`, which also counts comments.
+    pub fn is_named_by(&self, index: usize, pointer: &str) -> bool {
+        let named = split_index(pointer).and_then(|(item, _)| self.items().nth(item));
+        named.is_some_and(|message| Arc::ptr_eq(message, &self.all[index]))
+    }
+
     /// Whether the text of a message contains `part`.
     pub fn contain(&self, part: &str) -> bool {
         if self.are_events {

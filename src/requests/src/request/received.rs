@@ -141,6 +141,16 @@ impl Received {
         {
             return None;
         }
+        // UTF-16 without a byte order mark is valid UTF-8, with a zero beside each letter of ASCII.
+        let body = self.body();
+        if (body.contains('\0') || body.contains(r"\u0000"))
+            && body.replace('\0', "").replace(r"\u0000", "").contains(text)
+        {
+            return Some(
+                "the answer contains this text with zero bytes between its letters, as in UTF-16"
+                    .to_owned(),
+            );
+        }
         self.omitted.iter().find_map(|it| it.doubt_of_absence(text))
     }
 
@@ -219,7 +229,12 @@ impl Received {
         let reason = format!("it is not valid {}", encoding.name());
         Self {
             problem: is_json.then(|| reason.clone()),
-            undecoded: vec![Undecoded::bytes("", reason)],
+            undecoded: vec![Undecoded::bytes(
+                "",
+                format!(
+                    "{reason}; if it is text, let the node declare its charset, or convert it with a command"
+                ),
+            )],
             ..Self::of_driver(true, escaped_utf8(bytes))
         }
     }

@@ -110,6 +110,11 @@ fn a_stream_has_the_status_with_which_its_node_ends_it() {
         &["I send grpc test.Echo/Lose to WEB, expecting OK"][..],
         &["WEB answers grpc test.Echo/Lose with OK within 5 seconds"],
         &[open, close],
+        &[
+            "WEB answers grpc test.Echo/Lose with DATA_LOSS within 30 seconds",
+            "I close grpc test.Echo/Lose to WEB",
+            "the answer has /0/paid = false",
+        ],
     ] {
         check(steps, 1, &["kind: violation"]);
     }

@@ -439,6 +439,11 @@ fn a_client_that_outlives_its_node_proves_only_what_has_arrived() {
         0,
         &["1 passed"],
     );
+    let greeted = format!(
+        "Given a cluster of 1 node\nThen {hello}\nAnd I kill NODE_1\nAnd {}",
+        hello.replace("/0 = hello", "/ containing hello")
+    );
+    assert_steps(&trellis, &greeted, 0, &["1 passed"]);
     check(
         "restart",
         hello,

@@ -150,6 +150,22 @@ fn a_forbidden_message_counts_from_the_window_and_a_count_from_the_beginning() {
 }
 
 #[test]
+fn a_later_action_does_not_hide_a_forbidden_message_that_no_step_has_waited_for() {
+    let steps = format!(
+        "And {CONNECTED}
+        When I send POST /paid to WEB
+        And I send POST /shipped to WEB
+        Then WEB answers FEED with / containing shipped within 30 seconds"
+    );
+    for rest in [
+        format!("When I send POST /nothing to WEB\nThen for 30 seconds, {NEVER_PAID}"),
+        r#"And the answer has `all(.event != "paid")`"#.to_owned(),
+    ] {
+        check("events", &format!("{steps}\n{rest}"), 1, &[VIOLATION]);
+    }
+}
+
+#[test]
 fn a_declared_stream_follows_a_redirect() {
     check(
         "moved",

@@ -16,7 +16,7 @@ service Shop {
   rpc Get(Order) returns (Order);
   rpc List(Order) returns (stream Order);
 }
-message Order { string text = 1; Order inner = 2; }"#;
+message Order { string text = 1; Order inner = 2; bytes blob = 3; }"#;
 
 /// One way to send a secret.
 struct Leak {
@@ -148,6 +148,7 @@ fn in_responses(secret: &str, json: &str) -> Vec<Leak> {
         whole("a body", "", json.as_bytes()),
         whole("a compressed body", GZIP, &gzip(json.as_bytes())),
         whole("a body in UTF-16", WIDE, &utf_16(secret)),
+        whole("undeclared UTF-16", "", &utf_16(secret)).beside(),
         whole(
             "lines of JSON in a body",
             "",
@@ -281,6 +282,12 @@ fn in_calls(secret: &str, method: &str) -> Vec<Leak> {
     };
     vec![
         call("a field", message_frame(false, &known), &[]),
+        call(
+            "a field of bytes",
+            message_frame(false, &protobuf_field(3, secret.as_bytes())),
+            &[],
+        )
+        .beside(),
         call(
             "a compressed field",
             message_frame(true, &gzip(&known)),

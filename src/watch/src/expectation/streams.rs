@@ -75,6 +75,19 @@ impl Expectation {
             .find_map(|call| call.doubt_of_opening(window))
     }
 
+    /// Tests the stream that an earlier step has opened to a node that is now down, and so is not
+    /// polled. Returns whether the messages that had arrived meet the expectation.
+    pub async fn is_met_by_last_messages(&self, client: &NodeClient, reading: &Reading) -> bool {
+        let Ok(Followed { call, .. }) = self.follow(client, reading) else {
+            return false;
+        };
+        let Some(messages) = call.so_far().await else {
+            return false;
+        };
+        let outcome = self.judge(&call, Instant::now(), messages).await;
+        self.is_met(call.request(), &outcome)
+    }
+
     /// How a stream has ended, if one has done so without meeting it.
     pub fn end_of_stream(&self) -> Option<String> {
         let settled = self.settled.lock();
@@ -144,34 +157,58 @@ impl Expectation {
     }
 
     /// The messages that an assertion about a period judges.
-    ///
-    /// Like a log line, a forbidden message does not count if it arrived before the window. Any
-    /// other condition, such as a count, needs the whole list.
     async fn period(&self, call: &Call) -> Option<Result<Response, RequestError>> {
-        let all = call.cut_off().await?;
-        let (Ok(response), Some(window), Some(condition)) =
-            (&all, &self.scope().window, &self.condition)
-        else {
-            return Some(all);
-        };
-        let older = response.count_before(window);
-        if older == 0 {
-            return Some(all);
+        if !call.has_stream() {
+            return None;
         }
+        let node = call.client.node().name();
+        let known = self.skipped.lock().get(node).copied();
+        let skipped = match known {
+            Some(skipped) => skipped,
+            None => self.count_skipped(call).await.unwrap_or_default(),
+        };
+        self.skipped.lock().insert(node.clone(), skipped);
+        call.cut_to(skipped..usize::MAX).await
+    }
+
+    /// How many messages from before the window an assertion about a period leaves out.
+    ///
+    /// Like a log line, a forbidden message from before the window does not count. But the scenario
+    /// must have waited for that message, or any harmless `When` would hide an unexpected one.
+    async fn count_skipped(&self, call: &Call) -> Option<usize> {
         let forbids_messages = if self.is_forbidden {
             self.reads_only_new
         } else {
-            condition.forbids_messages()
+            self.condition.as_ref()?.forbids_messages()
         };
-        if forbids_messages
-            && let Ok(before) = call.cut_to(0..older).await?
-            && let Ok(none) = call.cut_to(0..0).await?
-            && self.is_refuted(&self.answer_for(&before).await)
-            && !self.is_refuted(&self.answer_for(&none).await)
-        {
-            return call.cut_to(older..usize::MAX).await;
+        if !forbids_messages || call.request().has_filter() {
+            return None;
         }
-        Some(all)
+        let all = call.cut_off().await?.ok()?;
+        let older = all.count_before(self.scope().window.as_ref()?);
+        // A bisection finds the forbidden messages without running a filter for each message.
+        let mut suspects = Vec::from_iter((older > 0).then_some(0..older));
+        while let Some(range) = suspects.pop() {
+            let part = call.cut_to(range.clone()).await?.ok()?;
+            let outcome = self.answer_for(&part).await;
+            outcome.as_ref().ok()?;
+            if !self.is_refuted(&outcome) {
+                continue;
+            }
+            if range.len() > 1 {
+                let middle = range.start.midpoint(range.end);
+                suspects.extend([range.start..middle, middle..range.end]);
+                continue;
+            }
+            let mut is_awaited = false;
+            for condition in call.awaited() {
+                is_awaited |= all.is_awaited(range.start, &condition).await;
+            }
+            if !is_awaited {
+                return None;
+            }
+        }
+        Some(older)
     }
 
     /// Whether the `outcome` for one node counts against an assertion about a period.

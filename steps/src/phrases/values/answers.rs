@@ -19,7 +19,8 @@ use trellis_sessions::{StepError, StepResult};
 use super::{
     effects::{check_of_answer, conditions, doc_string},
     last_answer::{
-        answer_for_absence, known_value, last_answer, note_assertion, note_error_is_read, read_rest,
+        answer_for_absence, known_value, last_answer, note_assertion, note_error_is_read,
+        note_reading_of, read_rest,
     },
 };
 
@@ -253,12 +254,20 @@ async fn check_answer(world: &mut TrellisWorld, conditions: &[ConditionText]) ->
         let condition = condition_of(world, &text.of_response())?;
         let response = last_answer(world)?;
         let part = response.part_for(&condition).await?;
-        note_assertion(world, &condition.value, &part)?;
+        note_assertion(world, &condition, &part)?;
         let found = known_value(part)?;
         let tested = response.test(&condition, found.as_ref());
         if tested != Ok(true) {
             let in_body = Section::of(&condition.value) == Some(Section::Body);
-            let doubt = response.doubt_of_rest().filter(|_| in_body);
+            // No later message of a stream can change one that has arrived.
+            let is_final = response.is_list()
+                && found.is_some()
+                && (condition.forbids_messages() || condition.names_one_message());
+            let doubt = if in_body && !is_final {
+                response.doubt_of_rest()
+            } else {
+                None
+            };
             let mismatch = tested.err().map(|it| it.to_string()).or(doubt);
             is_refuted |= mismatch.is_none();
             let why = mismatch.map_or_default(|it| format!(": {it}"));
@@ -350,10 +359,10 @@ async fn compare_answer(
         // A partial match only asserts the fields that it names.
         Some(fields) if matches!(other_fields, OtherFields::Allowed) => {
             for name in fields.keys() {
-                note_assertion(world, &ValueRef::at(&format!("/{name}")), &part)?;
+                note_reading_of(world, &ValueRef::at(&format!("/{name}")), &part)?;
             }
         }
-        _ => note_assertion(world, &whole, &part)?,
+        _ => note_reading_of(world, &whole, &part)?,
     }
     let found = known_value(Part {
         unknown: None,

@@ -7,7 +7,7 @@ use trellis_apps::{Ending as Rest, ErrorKind, Part, Response};
 use trellis_domain::VerdictKind;
 use trellis_harness::world::{Ending, Extension, TrellisWorld};
 use trellis_macros::async_trait;
-use trellis_requests::{ValueRef, json::Value};
+use trellis_requests::{Condition, ValueRef, json::Value};
 use trellis_runtime::Journal;
 use trellis_sessions::{StepError, StepResult};
 
@@ -88,7 +88,7 @@ pub(super) async fn value_in_answer(
 ) -> StepResult<Option<Value>> {
     read_rest(world).await?;
     let part = last_answer(world)?.part(value).await?;
-    note_assertion(world, value, &part)?;
+    note_reading_of(world, value, &part)?;
     known_value(part)
 }
 
@@ -101,13 +101,28 @@ pub(super) fn known_value(part: Part) -> StepResult<Option<Value>> {
     }
 }
 
-/// Notes that a step asserts the `part` at `value` of the last answer, which may be its error.
-pub(super) fn note_assertion(
+/// Notes that a step reads the `part` at `value` of the last answer, which may be its error.
+pub(super) fn note_reading_of(
     world: &mut TrellisWorld,
     value: &ValueRef,
     part: &Part,
 ) -> StepResult {
-    if last_answer(world)?.is_error_at(value, part) {
+    let is_error = last_answer(world)?.is_error_at(value, part);
+    note_part(world, part, is_error)
+}
+
+/// The same for a step that tests `part` with a `condition`.
+pub(super) fn note_assertion(
+    world: &mut TrellisWorld,
+    condition: &Condition,
+    part: &Part,
+) -> StepResult {
+    let is_error = last_answer(world)?.is_error_asserted_by(condition, part);
+    note_part(world, part, is_error)
+}
+
+fn note_part(world: &mut TrellisWorld, part: &Part, is_error: bool) -> StepResult {
+    if is_error {
         note_error_is_read(world);
     } else if part.hides_error {
         // What a filter makes of an error without reading it shows no more than an absence.

@@ -102,7 +102,10 @@ async fn close(world: &mut TrellisWorld, request: RequestText, node: NodeRef) ->
     };
     keep_exchange(world, &call, std::time::Duration::ZERO, Some(&response));
     let response = keep_answer(world, response).await;
-    if !response.answer.is_success {
+    // A step may close a failed stream only to open a new one, and then trusts none of its messages.
+    let step = world.attempt.steps.begun;
+    let is_used = !response.is_list() || world.attempt.plan.read_answers.contains(&step);
+    if !response.answer.is_success && is_used {
         let answer = response.masked(&response.answer.to_string());
         let seen = format!("{name} answered {label} with {answer}");
         require_reading_of_error(world, &seen, false);

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use cucumber::gherkin::Step;
 use trellis_apps::{ErrorKind, Response, Section};
+use trellis_domain::Evidence;
 use trellis_harness::{
     phrase::{
         ConditionText, Declaration, Effect, NodesRef, RequestText, StatusCode, Topic, Within,
@@ -174,6 +175,10 @@ pub(super) async fn await_response(
     let quantifier = nodes.resolve(world).await?;
     let is_one_node = matches!(quantifier, Quantifier::Node(_));
     let values = world.values()?;
+    let only = match &quantifier {
+        Quantifier::Node(name) => values.client(name).ok(),
+        _ => None,
+    };
     let condition = condition_of(world, &condition.of_response())?;
     let reads_body = Section::of(&condition.value) == Some(Section::Body);
     let (claim, expectation) = Claim::of_responses(
@@ -189,7 +194,17 @@ pub(super) async fn await_response(
         ..scope_of(world)
     });
     forget_answer(world);
-    let mut verdict = await_claim(world, &values, claim.among(nodes.kind()), within).await;
+    // A node may send a last message as it stops.
+    let mut verdict = if let Some(client) = only
+        && client.node().state.is_down()
+        && expectation
+            .is_met_by_last_messages(&client, &claim.readings()[0])
+            .await
+    {
+        world.passed(Evidence::of(client.node().name()))
+    } else {
+        await_claim(world, &values, claim.among(nodes.kind()), within).await
+    };
     let response = keep_last_exchanges(world, &expectation, &mut verdict);
     let passed = verdict.map_err(|error| match expectation.doubt_of_opening() {
         Some(doubt) if reads_body => error.with_text(format!("{error}\n{doubt}")),
@@ -213,7 +228,7 @@ pub(super) async fn await_response(
         let seen = format!("{node} answered {} with {answer}", response.sent.label);
         require_reading_of_error(world, &seen, false);
         let part = response.part_for(&condition).await?;
-        note_assertion(world, &condition.value, &part)?;
+        note_assertion(world, &condition, &part)?;
     }
     Ok(passed)
 }

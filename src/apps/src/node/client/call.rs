@@ -10,8 +10,8 @@ use node_http::{Connections, Departure};
 use tokio::sync::watch;
 use trellis_clock::{Instant, timeout};
 use trellis_requests::{
-    DONE_WITHIN, Extent, Received, Request, RequestError, RequestKind, Variables, conceal_cookies,
-    escape, messages::Messages,
+    Condition, DONE_WITHIN, Extent, Received, Request, RequestError, RequestKind, Variables,
+    conceal_cookies, escape, messages::Messages,
 };
 
 use super::{
@@ -166,6 +166,15 @@ impl Call {
         let mut received = stream.read(client, extent, |all| all);
         // This step asks for the past.
         received.outdated = None;
+        // A node that shuts down ends its calls with an error, which the restart explains.
+        if request.is_grpc()
+            && let Some(status @ 1..) = received.last_status
+            && !stream.has_restarted(client)
+            && !client.node.state.is_down()
+        {
+            received.answer.status = status;
+            received.answer.is_success = false;
+        }
         let call = Self {
             client: client.clone(),
             sent: Arc::new(sent),
@@ -198,6 +207,23 @@ impl Call {
         stream
             .is_later_than(window.start)
             .then(|| format!("{}: {doubt}", stream.name))
+    }
+
+    /// Notes that a wait has found the messages that meet `condition`, if the response is a stream.
+    pub fn note_awaited(&self, condition: &Condition) {
+        if let Some(stream) = self.stream() {
+            stream.note_awaited(condition);
+        }
+    }
+
+    /// The conditions of the earlier waits on its stream.
+    pub fn awaited(&self) -> Vec<Condition> {
+        self.stream().map_or_default(|stream| stream.awaited())
+    }
+
+    /// Whether an earlier step has opened its stream, or it has done so itself by now.
+    pub fn has_stream(&self) -> bool {
+        self.stream().is_some()
     }
 
     /// Whether its request is declared as a stream.

@@ -210,9 +210,18 @@ impl Response {
 
     /// Why a search for `text` that finds nothing proves nothing.
     pub fn doubt_of_absence(&self, text: &str) -> Option<String> {
-        self.doubt_of_rest()
-            .or(self.unread())
-            .or_else(|| self.received.doubt_of_absence(text))
+        self.doubt_of_search(text)
+            .or_else(|| self.doubt_of_rest())
+            .or_else(|| self.unread())
+    }
+
+    /// Why the node may have sent `text`, although the answer so far does not contain it.
+    fn doubt_of_search(&self, text: &str) -> Option<String> {
+        if self.request.is_grpc() && grpc::has_in_bytes(&self.answer.text, text) {
+            let doubt = "a field of the type `bytes` contains this text; to read such a field, use the filter `@base64d`";
+            return Some(doubt.to_owned());
+        }
+        self.received.doubt_of_absence(text)
     }
 
     /// Why the value `found` at `value` cannot be recorded or compared, if it has undecoded parts.
@@ -388,7 +397,7 @@ impl Response {
             return if holds {
                 None
             } else {
-                self.received.doubt_of_absence(text)
+                self.doubt_of_search(text)
             };
         }
         let value = &condition.value;
@@ -415,8 +424,12 @@ impl Response {
     fn find<'a>(&'a self, value: &'a ValueRef) -> BoxFuture<'a, Result<Part, RequestError>> {
         Box::pin(async move {
             let section = Section::of(value).unwrap_or(Section::Body);
+            // The filter of a named request may give its fields any names.
+            if section == Section::Body && self.request.is_grpc() && !self.request.has_filter() {
+                self.check_json_names(value)?;
+            }
             let found = match (section, value.filter()) {
-                (Section::Body, None) => return self.in_body(value),
+                (Section::Body, None) => return Ok(self.in_body(value)),
                 (Section::Body, Some(_)) => return self.filtered(value).await,
                 (Section::Headers, None) => self
                     .whole(section)
@@ -486,25 +499,32 @@ impl Response {
         }
     }
 
-    /// Refuses a pointer with the names of a `.proto` file, if the response has them in its own spelling.
+    /// Refuses a field name from a `.proto` file, if the response has that field in its JSON spelling.
     fn check_json_names(&self, value: &ValueRef) -> Result<(), RequestError> {
-        let written = value.pointer().unwrap_or_default();
-        let respelt = grpc::json_name(written);
-        if self.at_pointer(&ValueRef::at(&respelt)).is_none() {
-            return Ok(());
+        let has_key = |name: &str| self.answer.text.contains(&format!("\"{name}\":"));
+        let written = value.to_string();
+        // A string in a filter may be data, such as the path of a field mask.
+        let misspelt = written
+            .split(['.', '/'])
+            .skip(1)
+            .chain(written.split("has(\"").skip(1))
+            .filter_map(|rest| {
+                rest.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
+                    .next()
+            })
+            .find(|name| name.contains('_') && !has_key(name) && has_key(&grpc::json_name(name)));
+        match misspelt {
+            None => Ok(()),
+            Some(name) => Err(RequestError::Schema(format!(
+                "the response has no field {name}, because gRPC responses name their fields in lowerCamelCase; write {}",
+                written.replace(name, &grpc::json_name(name))
+            ))),
         }
-        Err(RequestError::Schema(format!(
-            "the response has no {written}, because gRPC responses name their fields in lowerCamelCase; write {respelt}"
-        )))
     }
 
-    fn in_body(&self, value: &ValueRef) -> Result<Part, RequestError> {
-        let found = self.at_pointer(value);
-        if found.is_none() && self.request.is_grpc() {
-            self.check_json_names(value)?;
-        }
-        Ok(Part {
-            value: found,
+    fn in_body(&self, value: &ValueRef) -> Part {
+        Part {
+            value: self.at_pointer(value),
             doubt: misspelling(
                 &self.client,
                 &self.request,
@@ -513,7 +533,7 @@ impl Response {
             hides_error: self.request.has_filter() && !self.answer.is_success,
             reads_data: !self.answer.is_success && self.has_data_for(&self.request),
             unknown: None,
-        })
+        }
     }
 
     /// Reads the body as if the request had had the filter of `value`, so that the same rules apply.

@@ -18,7 +18,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use trellis_clock::Instant;
 use trellis_domain::NodeState;
 use trellis_requests::{
-    Extent, Received, Request, RequestError,
+    Condition, Extent, Received, Request, RequestError,
     messages::{Message, Messages},
 };
 
@@ -67,6 +67,8 @@ struct Progress {
     /// The number of messages that they had read before the node started again.
     read: usize,
     has_seen_end: bool,
+    /// The conditions of the waits that have passed.
+    awaited: Vec<Condition>,
 }
 
 impl Stream {
@@ -144,6 +146,20 @@ impl Stream {
         let mut end = self.end.subscribe();
         drop(end.wait_for(Option::is_some).await);
         self.end().expect("self owns the sender")
+    }
+
+    pub(super) fn note_awaited(&self, condition: &Condition) {
+        let awaited = &mut self.progress.lock().awaited;
+        if !awaited
+            .iter()
+            .any(|other| other.to_string() == condition.to_string())
+        {
+            awaited.push(condition.clone());
+        }
+    }
+
+    pub(super) fn awaited(&self) -> Vec<Condition> {
+        self.progress.lock().awaited.clone()
     }
 
     pub(super) fn has_seen_end(&self) -> bool {

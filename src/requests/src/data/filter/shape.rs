@@ -35,8 +35,6 @@ pub(crate) struct Shape {
     pub(crate) tests_each_item: bool,
     /// Whether missing data can make the filter true, as with `not`, `!=` or `all`.
     pub(crate) negates: bool,
-    /// Whether the filter ends in `| not` or `== 0`.
-    pub(crate) ends_in_negation: bool,
     /// Whether the filter uses `length`.
     pub(crate) counts: bool,
     /// Whether the filter can see fields that it does not name, as `..` and `tojson` do.
@@ -51,10 +49,6 @@ impl Shape {
             let tokens = Lexer::new(code.text.as_str()).lex().ok()?;
             let mut shape = Self {
                 counts: code.text.contains("length"),
-                ends_in_negation: matches!(
-                    &tokens[..],
-                    [.., Token("|", _), Token("not", _)] | [.., Token("==", _), Token("0", _)]
-                ),
                 ..Self::default()
             };
             shape.find_quantifier(&tokens);

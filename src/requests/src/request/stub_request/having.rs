@@ -55,6 +55,9 @@ impl StubRequest {
             Some(code) => fields.test_filter(condition, code).await,
             None => fields.find(value).and_then(|found| {
                 let result = fields.compare(condition, found.as_ref())?;
+                if found.is_none() {
+                    return Ok(result.with_doubt(fields.doubt_of_spelling(value)));
+                }
                 // Invalid bytes are written as escapes such as `\xff`.
                 let is_undecoded = fields.is_undecoded
                     && found.is_some_and(|found| found.to_string().contains(r"\x"));
@@ -129,10 +132,7 @@ impl Fields {
         } else if !result.holds
             && let Some(key) = filter.misspelt_in(&input)
         {
-            result.doubt = Some(format!(
-                "{} has no field `{key}`, but one with a similar name",
-                self.label()
-            ));
+            result.doubt = Some(self.similar_field(key));
         }
         Ok(result)
     }
@@ -161,6 +161,27 @@ impl Fields {
             misses_threshold: !holds && is_number && is_threshold(condition),
             doubt: None,
         })
+    }
+
+    /// Why it proves nothing that the request lacks the pointer `value`, if that may be misspelt.
+    fn doubt_of_spelling(&self, value: &ValueRef) -> Option<String> {
+        let path: String = value
+            .pointer()?
+            .split('/')
+            .filter(|key| regex!(r"^[A-Za-z_][A-Za-z0-9_]*$").is_match(key))
+            .flat_map(|key| [".", key])
+            .collect();
+        // A plain path would skip the analysis of its keys.
+        let filter = Filter::new(&format!("[{path}]")).ok()?;
+        let key = filter.misspelt_in(&self.json_with(&json!({})))?;
+        (!is_header(value)).then(|| self.similar_field(key))
+    }
+
+    fn similar_field(&self, key: &str) -> String {
+        format!(
+            "{} has no field `{key}`, but one with a similar name",
+            self.label()
+        )
     }
 
     /// Why the body cannot show whether it contains `value`.

@@ -8,6 +8,18 @@ use super::{
 use crate::assert_steps;
 
 #[test]
+fn a_misspelt_field_proves_no_absence() {
+    let request = [super::bodies::post("", br#"{"type": "paid"}"#)];
+    for (field, code, outcome) in [("typ", 1, "with a similar name"), ("refund", 0, "1 passed")] {
+        let steps = format!(
+            "Then NODE_1 has received 1 or more requests for POST /a within 30 seconds
+            And NODE_1 has received exactly 0 requests for POST /a having /body/{field} = paid within 1 second"
+        );
+        super::bodies::assert_after(&request, &steps, code, &[outcome]);
+    }
+}
+
+#[test]
 fn having_selects_the_requests_that_are_counted_and_listed() {
     let sending = [(1, "paid"), (2, "sent"), (3, "paid"), (4, "sent")].map(|(id, kind)| {
         format!(

@@ -128,7 +128,7 @@ fn describe(stub: &NodeName, unmet: &UnmetRule) -> String {
     );
     if let Some(other) = &unmet.hidden_by {
         return format!(
-            "{problem}\na request matched it, but got the response for {other}\nthe last matching step applies, so set the general response first and the exception after it"
+            "{problem}\na request matched it, but got the response for {other}\nthe last matching step applies, so an exception must come after the general response; if the scenario does not need this step, move it to the Background"
         );
     }
     let received = match &unmet.missed[..] {

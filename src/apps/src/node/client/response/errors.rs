@@ -4,7 +4,7 @@
 //! has overlooked a failure. So an error must be read by an assertion about the error itself.
 
 use trellis_requests::{
-    Fields, RequestKind, ValueRef, has_text, is_outcome,
+    Condition, Fields, RequestKind, ValueRef, has_text, is_outcome,
     json::{self, Value},
 };
 
@@ -64,6 +64,21 @@ impl Response {
             // A filter that does not read the error has set `hides_error`.
             _ => true,
         }
+    }
+
+    /// Whether an assertion with this `condition`, which has found `part`, is about the error.
+    pub fn is_error_asserted_by(&self, condition: &Condition, part: &Part) -> bool {
+        // `status != 404` says nothing about a 500, whereas `status < 500` accepts a 404 on purpose.
+        let is_http = matches!(
+            self.request.kind,
+            RequestKind::Http { .. } | RequestKind::WebSocket { .. }
+        );
+        let success = [Value::from(if is_http { 200 } else { 0 }), "OK".into()];
+        let accepts_success = self.error_kind() == Some(ErrorKind::Status)
+            && condition.value.filter().is_none()
+            && !condition.is_upper_bound()
+            && success.iter().any(|status| condition.holds(Some(status)));
+        !accepts_success && self.is_error_at(&condition.value, part)
     }
 
     /// Whether an assertion that has found `text` in the body is about the error.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use reqwest::StatusCode;
 use trellis_clock::Instant;
 use trellis_requests::{
-    Condition, DONE_WITHIN, Extent, Received, RequestError, messages::Messages,
+    Condition, DONE_WITHIN, Extent, Received, RequestError, json::Value, messages::Messages,
 };
 
 use super::{Response, searched_in_body};
@@ -90,10 +90,22 @@ impl Response {
         let older = self.count_before(window);
         (older > 0 && self.is_met_only_by_older(condition, older).await).then(|| {
             format!(
-                "the condition already held before the step `{}`, and the messages since then do not meet it; to wait for an earlier message, move this step above that one",
+                "no such message has arrived since the step `{}`, and the condition already held before it; if you mean an earlier message, wait for it above that step",
                 window.step
             )
         })
+    }
+
+    /// Whether a wait with this `condition` was about the message at `index`.
+    pub async fn is_awaited(&self, index: usize, condition: &Condition) -> bool {
+        let Some(all) = &self.received.messages else {
+            return false;
+        };
+        if condition.names_one_message() {
+            return all.is_named_by(index, condition.value.pointer().unwrap_or_default());
+        }
+        let with = self.result_for(condition, index..index + 1).await;
+        with.is_some() && with != self.result_for(condition, 0..0).await
     }
 
     /// Why its messages do not prove `condition`, which they meet.
@@ -121,16 +133,25 @@ impl Response {
 
     /// Whether `condition` would hold if only the messages in `range` had arrived.
     async fn would_meet(&self, condition: &Condition, range: Range<usize>) -> bool {
-        let Some(all) = &self.received.messages else {
-            return false;
-        };
-        let headers = self.received.headers.clone();
-        let received = Received::of_messages(StatusCode::OK, headers, all.only(range));
-        let Ok(other) = Self::read(&self.client, &self.request, received, DONE_WITHIN).await else {
-            return false;
-        };
-        let part = other.tested_part(condition).await;
-        part.is_ok_and(|it| other.meets(condition, it.value.as_ref()))
+        let result = self.result_for(condition, range).await;
+        result.is_some_and(|(_, holds)| holds)
+    }
+
+    /// The value that `condition` would find in the messages in `range`, and whether it would hold.
+    async fn result_for(
+        &self,
+        condition: &Condition,
+        range: Range<usize>,
+    ) -> Option<(Option<Value>, bool)> {
+        let messages = self.received.messages.as_ref()?.only(range);
+        let received =
+            Received::of_messages(StatusCode::OK, self.received.headers.clone(), messages);
+        let other = Self::read(&self.client, &self.request, received, DONE_WITHIN)
+            .await
+            .ok()?;
+        let found = other.tested_part(condition).await.ok()?.value;
+        let holds = other.meets(condition, found.as_ref());
+        Some((found, holds))
     }
 }
 
@@ -144,7 +165,7 @@ pub(in crate::node::client) fn doubt_of(extent: &Extent) -> Option<String> {
         Extent::Unconnected => Some(UNCONNECTED.to_owned()),
         Extent::Second => Some(SECOND.to_owned()),
         Extent::Late(step) => Some(format!(
-            "the stream was only opened after the step `{step}`, so it has missed any message that the node sent before then; open it above that step with `I send`"
+            "the stream was only opened after the step `{step}`, so it has missed any message that the node sent before then; open it above that step with `I send`, or directly above this one if you test a late subscriber"
         )),
     }
 }
