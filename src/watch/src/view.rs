@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 
-use readable::{joined, shortened};
+use readable::{joined, shortened_in_middle};
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, VerdictKind};
 use trellis_requests::{Answer, Request, ValueRef, Variables, cannot_have, is_shown, json};
@@ -195,8 +195,8 @@ impl NodeAnswers {
             let description = reading.shown(answer);
             // The advice must not be cut off with a long body.
             let description = match description.strip_suffix(answer.advice()) {
-                Some(rest) => shortened(rest, SHOWN_CHARS_MAX) + answer.advice(),
-                None => shortened(&description, SHOWN_CHARS_MAX),
+                Some(rest) => shortened_in_middle(rest, SHOWN_CHARS_MAX) + answer.advice(),
+                None => shortened_in_middle(&description, SHOWN_CHARS_MAX),
             };
             (description, at.elapsed().as_secs_f64())
         });

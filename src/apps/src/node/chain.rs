@@ -12,7 +12,7 @@ use std::{
 };
 
 use node_http::{Gateway, QUEUE_FULL, QUEUE_FULL_PAUSE, Refusal};
-use readable::shortened;
+use readable::shortened_in_middle;
 use regex::{Captures, Regex};
 use reqwest::Url;
 use thiserror::Error;
@@ -438,7 +438,7 @@ fn refused(received: &Received) -> ChainError {
 }
 
 fn shown(received: &Received) -> String {
-    shortened(received.answer.text.trim(), SHOWN_CHARS_MAX) + received.answer.advice()
+    shortened_in_middle(received.answer.text.trim(), SHOWN_CHARS_MAX) + received.answer.advice()
 }
 
 fn nothing() -> ChainError {

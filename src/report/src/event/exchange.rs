@@ -82,9 +82,14 @@ impl Exchange {
     /// The same with an answer.
     #[must_use]
     pub fn answered(self, status: i32, answer: &str) -> Self {
+        // A command that fails prints its error last.
+        let text = match status {
+            0 | 200..300 => shortened(answer, CHARS_MAX),
+            _ => readable::shortened_in_middle(answer, CHARS_MAX),
+        };
         Self {
             status: Some(status),
-            answer: Some(shortened(answer, CHARS_MAX)),
+            answer: Some(text),
             is_answer_cut: is_long(answer),
             ..self
         }

@@ -95,6 +95,23 @@ fn a_kind_that_would_ignore_a_field_is_refused_where_it_is_used() {
 }
 
 #[test]
+fn the_check_refuses_such_a_kind_in_a_dependency() {
+    let trellis = trellis();
+    trellis.write(
+        "apps/needs/base.toml",
+        &format!("{SLEEPER}kinds.blue.setup = ['run true']"),
+    );
+    trellis.write(
+        "apps/needs/db.toml",
+        "extends = 'base.toml'\nsetup = ['run echo']",
+    );
+    let needs = "needs.db = { file = 'needs/db.toml', kind = 'blue' }";
+    trellis.write("apps/mine.toml", &format!("{SLEEPER}{needs}"));
+    let refusal = "the kind blue would ignore `setup`";
+    assert_steps(&trellis, "Given a cluster of 1 node", 2, &[refusal]);
+}
+
+#[test]
 fn the_setup_of_a_file_that_extends_postgresql_runs_with_its_kinds() {
     if !has_postgres() {
         return;

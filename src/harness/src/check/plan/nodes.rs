@@ -36,6 +36,16 @@ impl Planner<'_> {
             return self.problem(step, SourcesError::DuplicateName(name).to_string());
         }
         self.check_app(|app| app.file().check_node_name(&name).err(), step);
+        // The dependencies start with the first node, and a kind of theirs may ignore a field.
+        self.check_app(
+            |app| {
+                app.inner.all_needed().iter().find_map(|needed| {
+                    let file = needed.app.file.as_ref()?.file();
+                    file.check_kinds(&needed.nodes.kinds).err()
+                })
+            },
+            step,
+        );
         self.cluster.kinds.insert(name.clone(), None);
         self.cluster.managed.insert(name);
     }
