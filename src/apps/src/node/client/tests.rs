@@ -135,7 +135,13 @@ async fn a_redirect_is_followed_unless_it_is_expected() {
 }
 
 async fn as_step(node: &NodeClient, request: &Request) -> Result<response::Response, RequestError> {
-    let (_, ending) = call::Call::new(node, request, &Variables::new(), WITHIN)?;
+    let (_, ending) = call::Call::new(
+        node,
+        request,
+        &Variables::new(),
+        &crate::Streams::default(),
+        WITHIN,
+    )?;
     ending.await
 }
 
