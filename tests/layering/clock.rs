@@ -32,6 +32,7 @@ const REAL_TIME: &[&str] = &[
     "src/runtime/src/logs/",
     "src/runtime/src/run/single.rs",
     "src/runtime/src/timeline.rs",
+    "src/runtime/src/timeline/loads.rs",
     "src/harness/src/run/",
     // Load keeps a real rate, and measures the stalls of its own threads to the millisecond.
     "src/scenario/src/latency",
