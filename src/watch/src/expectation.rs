@@ -60,6 +60,8 @@ pub struct Expectation {
     settled: Mutex<BTreeMap<NodeName, Outcome>>,
     /// For an assertion about a period: how many older messages of each stream it leaves out.
     skipped: Mutex<BTreeMap<NodeName, usize>>,
+    /// Whether a forbidden message is older than the window, and counts because no wait has expected it.
+    has_older_breach: AtomicBool,
     /// Signals each new entry of `settled`.
     has_settled: Notify,
 }
@@ -106,6 +108,7 @@ impl Expectation {
             }),
             scope: OnceLock::new(),
             skipped: Mutex::default(),
+            has_older_breach: AtomicBool::new(false),
             has_settled: Notify::new(),
             condition,
             is_lasting: false,
@@ -347,6 +350,16 @@ impl Expectation {
             return unknown(format!("{seen} in every response, so check its spelling"));
         }
         match response.test(condition, found) {
+            Ok(holds)
+                if holds == self.is_forbidden
+                    && self.has_older_breach.load(Ordering::Relaxed)
+                    && let Some(Window { step, .. }) = &self.scope().window =>
+            {
+                let advice = format!(
+                    "such a message had already arrived before the step `{step}`; if you expect it, wait for it above that step"
+                );
+                Ok((holds, format!("{seen}; {advice}")))
+            }
             Ok(holds) => Ok((holds, seen)),
             Err(mismatch) => unknown(format!("{seen}: {mismatch}")),
         }

@@ -172,6 +172,7 @@ fn a_declared_error_is_only_read_by_an_assertion_about_the_error() {
         ),
         ("the answer has /id", Violation),
         ("the answer has `.id == 7`", Violation),
+        (r#"the answer has `.error // "" | length` < 99"#, Violation),
         ("the answer has status = 200", Violation),
         ("the answer contains 'failed'", Violation),
         ("the answer includes:\n```\n{\"id\": 7}\n```", Violation),

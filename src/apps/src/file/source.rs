@@ -1,14 +1,12 @@
 //! The text of an application file, together with the files that it `extends`.
 
 use std::{
-    collections::BTreeMap,
     iter,
     ops::Range,
     path::{Path, PathBuf},
 };
 
-use serde::de::IgnoredAny;
-use toml::Table;
+use toml::{Table, de::DeTable};
 use trellis_settings::{TomlError, parse_versioned_toml};
 
 use super::{
@@ -186,9 +184,8 @@ impl Source {
     /// The span of a top-level `key` in the file with the index `part`.
     fn span_of_key(&self, part: usize, key: &str) -> Range<usize> {
         let part = self.parts[part].1.clone();
-        let keys: BTreeMap<toml::Spanned<String>, IgnoredAny> =
-            toml::from_str(&self.text[part.clone()]).unwrap_or_default();
-        let found = keys.keys().find(|it| it.get_ref() == key);
+        let (table, _) = DeTable::parse_recoverable(&self.text[part.clone()]);
+        let found = table.get_ref().keys().find(|it| it.get_ref() == key);
         let span = found.map_or(0..0, toml::Spanned::span);
         part.start + span.start..part.start + span.end
     }

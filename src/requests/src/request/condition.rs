@@ -14,7 +14,7 @@ use crate::data::{
     filled::Filled,
     filter::shape::{Quantifier, Shape},
     json::Value,
-    text::fields_of,
+    text::{fields_of, has_text},
     value::{ValueRef, decimal, is_comparable, is_same, kind, literal, number, split_reference},
 };
 
@@ -73,13 +73,21 @@ impl Condition {
 
     /// What a message adds if `found` does not meet it.
     pub fn advice_for(&self, found: Option<&Value>) -> &'static str {
-        match (&self.test, found) {
-            (Test::Contains(_, text), Some(object @ Value::Object(_)))
-                if object.to_string().contains(text) =>
-            {
+        match found {
+            Some(object @ Value::Object(_)) if self.overlooks_text_in(object) => {
                 "\nin an object, `containing` looks for a whole key; to search the text, write `the answer contains`"
             }
             _ => "",
+        }
+    }
+
+    /// Whether it is `containing`, and its text is in an object within `found`, where that operator
+    /// does not search.
+    pub(super) fn overlooks_text_in(&self, found: &Value) -> bool {
+        match (&self.test, found) {
+            (Test::Contains(_, text), Value::Object(_)) => has_text(&found.to_string(), text),
+            (_, Value::Array(items)) => items.iter().any(|item| self.overlooks_text_in(item)),
+            _ => false,
         }
     }
 

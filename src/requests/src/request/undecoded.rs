@@ -309,7 +309,7 @@ mod tests {
             ("/items/0/card", None),
             (r#"/items = [{"sku":"tea"}]"#, None),
             (r#"`.items[0] | has("card")` = false"#, None),
-            (r#"`any(.items[]; .card == 1)`"#, None),
+            ("`any(.items[]; .card == 1)`", None),
             (r#"`.id == 7 and (tojson | contains("4242") | not)`"#, None),
             (r"`[.. | numbers] | length` = 1", None),
             (

@@ -37,6 +37,18 @@ pub(super) struct Counts(Mutex<VecDeque<Count>>);
 struct Count {
     scan: Scan,
     result: StubCount,
+    spelling: Spelling,
+}
+
+/// What the requests so far say about the spelling of a condition.
+#[derive(Default)]
+enum Spelling {
+    #[default]
+    Unknown,
+    /// This many requests only have a field with a similar name.
+    Doubtful(u64, String),
+    /// A request has the field itself, so the similar ones are other fields.
+    Confirmed,
 }
 
 /// Reads the record entry by entry, and puts together the requests that match a pattern.
@@ -63,12 +75,17 @@ pub(super) async fn count(stub: &Stub, question: CountQuestion) -> Result<StubCo
         None => Count {
             scan: Scan::new(question.selection.clone(), beginning, beginning.place)?,
             result: StubCount::default(),
+            spelling: Spelling::default(),
         },
     };
     let mut result = match question.end {
         Some(end) => count.complete(stub, end).await?,
         None => count.wait(stub, question.until, question.within).await?,
     };
+    if let Spelling::Doubtful(requests, doubt) = &count.spelling {
+        result.undecided += requests;
+        result.doubt.get_or_insert_with(|| doubt.clone());
+    }
     stub.counts.put(count);
     let record = stub.record.borrow();
     result.garbled = record.garbled();
@@ -224,9 +241,19 @@ impl Count {
             (Progress::Began(place), None) => place,
             (Progress::Ended(received), Some(condition)) => {
                 let result = self.scan.load(stub, &received)?.test(condition).await;
+                if result.confirms_spelling {
+                    self.spelling = Spelling::Confirmed;
+                }
                 if let Some(doubt) = result.doubt {
-                    self.result.undecided += 1;
-                    self.result.doubt.get_or_insert(doubt);
+                    match (result.may_be_misspelt, &mut self.spelling) {
+                        (true, Spelling::Unknown) => self.spelling = Spelling::Doubtful(1, doubt),
+                        (true, Spelling::Doubtful(requests, _)) => *requests += 1,
+                        (true, Spelling::Confirmed) => {}
+                        (false, _) => {
+                            self.result.undecided += 1;
+                            self.result.doubt.get_or_insert(doubt);
+                        }
+                    }
                     return Ok(());
                 }
                 if !result.holds {

@@ -99,6 +99,7 @@ fn a_stream_has_the_status_with_which_its_node_ends_it() {
         "the answer has `all(.paid | not) and length == 1`",
         r#"the answer does not contain "error""#,
         "I send grpc test.Echo/Lose to WEB, expecting DATA_LOSS",
+        "the answer has headers/grpc-message = gone",
         "WEB answers grpc test.Echo/Lose with DATA_LOSS within 30 seconds",
         "the answer has /0/paid = false",
         open,

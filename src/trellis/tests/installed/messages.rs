@@ -178,7 +178,7 @@ fn a_doc_string_or_a_file_can_be_a_binary_message() {
         &send("", "A"),
         &send("application/octet-stream", "A"),
         &send("application/x-protobuf;base64", "/wA="),
-        r#"WEB answers ws /kinds with `. == [{text: [65]}, {binary: [65]}, {binary: [255, 0]}]` within 30 seconds"#,
+        "WEB answers ws /kinds with `. == [{text: [65]}, {binary: [65]}, {binary: [255, 0]}]` within 30 seconds",
     ];
     check(&steps, 0, &["1 passed"]);
     check(

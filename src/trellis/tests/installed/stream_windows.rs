@@ -166,6 +166,25 @@ fn a_later_action_does_not_hide_a_forbidden_message_that_no_step_has_waited_for(
 }
 
 #[test]
+fn a_wait_for_another_part_of_a_forbidden_message_does_not_excuse_it() {
+    for wait in ["`length` = 2", "/1/data = 1"] {
+        let steps = format!(
+            "And {CONNECTED}
+            When I send POST /paid to WEB
+            And WEB answers FEED with {wait} within 30 seconds
+            And I send POST /nothing to WEB
+            Then for 30 seconds, {NEVER_PAID}"
+        );
+        check(
+            "events",
+            &steps,
+            1,
+            &["had already arrived before", VIOLATION],
+        );
+    }
+}
+
+#[test]
 fn a_declared_stream_follows_a_redirect() {
     check(
         "moved",

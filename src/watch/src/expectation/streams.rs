@@ -1,5 +1,7 @@
 //! The streams that an assertion follows from poll to poll.
 
+use std::sync::atomic::Ordering;
+
 use readable::shortened;
 use trellis_apps::{Call, Ending, NodeClient, Response, Reuse, Section, searched_in_body};
 use trellis_clock::{Instant, timeout};
@@ -176,10 +178,11 @@ impl Expectation {
     /// Like a log line, a forbidden message from before the window does not count. But the scenario
     /// must have waited for that message, or any harmless `When` would hide an unexpected one.
     async fn count_skipped(&self, call: &Call) -> Option<usize> {
+        let prohibition = self.condition.as_ref()?;
         let forbids_messages = if self.is_forbidden {
             self.reads_only_new
         } else {
-            self.condition.as_ref()?.forbids_messages()
+            prohibition.forbids_messages()
         };
         if !forbids_messages || call.request().has_filter() {
             return None;
@@ -202,9 +205,10 @@ impl Expectation {
             }
             let mut is_awaited = false;
             for condition in call.awaited() {
-                is_awaited |= all.is_awaited(range.start, &condition).await;
+                is_awaited |= all.is_awaited(range.start, &condition, prohibition).await;
             }
             if !is_awaited {
+                self.has_older_breach.store(true, Ordering::Relaxed);
                 return None;
             }
         }

@@ -254,7 +254,7 @@ async fn check_answer(world: &mut TrellisWorld, conditions: &[ConditionText]) ->
         let condition = condition_of(world, &text.of_response())?;
         let response = last_answer(world)?;
         let part = response.part_for(&condition).await?;
-        note_assertion(world, &condition, &part)?;
+        note_assertion(world, &condition, &part).await?;
         let found = known_value(part)?;
         let tested = response.test(&condition, found.as_ref());
         if tested != Ok(true) {

@@ -112,12 +112,14 @@ pub(super) fn note_reading_of(
 }
 
 /// The same for a step that tests `part` with a `condition`.
-pub(super) fn note_assertion(
+pub(super) async fn note_assertion(
     world: &mut TrellisWorld,
     condition: &Condition,
     part: &Part,
 ) -> StepResult {
-    let is_error = last_answer(world)?.is_error_asserted_by(condition, part);
+    let is_error = last_answer(world)?
+        .is_error_asserted_by(condition, part)
+        .await;
     note_part(world, part, is_error)
 }
 

@@ -228,7 +228,7 @@ pub(super) async fn await_response(
         let seen = format!("{node} answered {} with {answer}", response.sent.label);
         require_reading_of_error(world, &seen, false);
         let part = response.part_for(&condition).await?;
-        note_assertion(world, &condition, &part)?;
+        note_assertion(world, &condition, &part).await?;
     }
     Ok(passed)
 }

@@ -17,7 +17,20 @@ use super::{conceal_credential, is_authorization};
 use crate::{data::json, request::stub_request::form_decoded};
 
 /// The words that mark the name of a credential.
-const CREDENTIALS: [&str; 6] = ["auth", "cookie", "token", "secret", "apikey", "password"];
+const CREDENTIALS: &[&str] = &[
+    "auth",
+    "cookie",
+    "token",
+    "secret",
+    "credential",
+    "apikey",
+    "accesskey",
+    "privatekey",
+    "password",
+    "passwd",
+    "passphrase",
+    "mnemonic",
+];
 
 /// The credentials in one request that a stub received.
 #[derive(Default)]
@@ -142,6 +155,7 @@ impl ReceivedCredentials {
                         self.add(name, &string, spelt);
                     }
                     self.search_pairs(&string);
+                    self.search_elements(&string);
                     if string.contains('"') {
                         nested.push(string);
                     }
@@ -165,6 +179,17 @@ impl ReceivedCredentials {
         for (_, [name, value]) in pair.captures_iter(text).map(|it| it.extract()) {
             if let Some(name) = Name::of_credential(&decoded(name)) {
                 self.add(&name, &decoded(value), value);
+            }
+        }
+    }
+
+    /// Finds `<name>value</name>` in XML.
+    fn search_elements(&mut self, text: &str) {
+        let element =
+            regex!(r"<([\w:.-]+)(?:\s[^<>]*)?>\s*(?:<!\[CDATA\[)?([^<]+?)(?:\]\]>)?\s*</");
+        for (_, [name, value]) in element.captures_iter(text).map(|it| it.extract()) {
+            if let Some(name) = Name::of_credential(name) {
+                self.add(&name, value.trim(), value.trim());
             }
         }
     }
@@ -216,6 +241,8 @@ mod tests {
             ("SecretAccessKey", Some(true)),
             ("Proxy-Authorization", Some(true)),
             ("author_token", Some(true)),
+            ("private_key", Some(true)),
+            ("X-Access-Key", Some(true)),
             ("token_type", Some(false)),
             ("max_tokens", Some(false)),
             ("author", None),
@@ -237,6 +264,7 @@ mod tests {
             r#"{"auth": {"phrase": "s3cr3t"}, "c": "other"}"#,
             r#"{"body": "{\"c\": \"other\", \"secret\": \"s3cr3t\", \"cut"}"#,
             r#"{"body": "c=other&next=http://a/?api%5Fkey=s3cr%33t"}"#,
+            r#"{"body": "<a><c>other</c><ws:Password type=\"text\">s3cr3t</ws:Password></a>"}"#,
         ] {
             let values = credentials(json).values();
             assert!(values.iter().any(|it| it == "s3cr3t"), "{json}");

@@ -26,6 +26,10 @@ pub struct ConditionResult {
     pub misses_threshold: bool,
     /// Why the result proves nothing. It quotes no credential.
     pub doubt: Option<String>,
+    /// Whether the doubt is only about a spelling, which another request with that field dispels.
+    pub may_be_misspelt: bool,
+    /// Whether the request shows that the condition is spelt correctly.
+    pub confirms_spelling: bool,
 }
 
 impl StubRequest {
@@ -55,27 +59,53 @@ impl StubRequest {
             Some(code) => fields.test_filter(condition, code).await,
             None => fields.find(value).and_then(|found| {
                 let result = fields.compare(condition, found.as_ref())?;
-                if found.is_none() {
-                    return Ok(result.with_doubt(fields.doubt_of_spelling(value)));
-                }
+                let Some(found) = found else {
+                    return Ok(result.with_spelling_doubt(fields.doubt_of_spelling(value)));
+                };
                 // Invalid bytes are written as escapes such as `\xff`.
-                let is_undecoded = fields.is_undecoded
-                    && found.is_some_and(|found| found.to_string().contains(r"\x"));
-                Ok(result.with_doubt(is_undecoded.then(|| fields.invalid_bytes())))
+                let doubt = if fields.is_undecoded && found.to_string().contains(r"\x") {
+                    Some(fields.invalid_bytes())
+                } else if !result.holds && condition.overlooks_text_in(&found) {
+                    Some(format!(
+                        "{} has that text, but `containing` looks for a whole key of an object or a whole item of a list; to search the text, write `matching`",
+                        fields.label()
+                    ))
+                } else {
+                    None
+                };
+                Ok(ConditionResult {
+                    doubt,
+                    confirms_spelling: true,
+                    ..result
+                })
             }),
         };
         let mut result = result.unwrap_or_else(|problem| {
             let doubt = format!("cannot test {}: {problem}", fields.label());
-            ConditionResult::default().with_doubt(Some(doubt))
+            ConditionResult::default().with_doubt(doubt)
         });
-        result.doubt = fields.doubt_about_body(value).or(result.doubt);
+        if let Some(doubt) = fields.doubt_about_body(value) {
+            result = result.with_doubt(doubt);
+        }
         result
     }
 }
 
 impl ConditionResult {
-    fn with_doubt(self, doubt: Option<String>) -> Self {
-        Self { doubt, ..self }
+    fn with_doubt(self, doubt: String) -> Self {
+        Self {
+            doubt: Some(doubt),
+            may_be_misspelt: false,
+            ..self
+        }
+    }
+
+    fn with_spelling_doubt(self, doubt: Option<String>) -> Self {
+        Self {
+            may_be_misspelt: doubt.is_some(),
+            doubt,
+            ..self
+        }
     }
 }
 
@@ -132,7 +162,7 @@ impl Fields {
         } else if !result.holds
             && let Some(key) = filter.misspelt_in(&input)
         {
-            result.doubt = Some(self.similar_field(key));
+            result = result.with_spelling_doubt(Some(self.similar_field(key)));
         }
         Ok(result)
     }
@@ -159,7 +189,8 @@ impl Fields {
         Ok(ConditionResult {
             holds,
             misses_threshold: !holds && is_number && is_threshold(condition),
-            doubt: None,
+            confirms_spelling: holds,
+            ..ConditionResult::default()
         })
     }
 
@@ -295,6 +326,9 @@ mod tests {
             ("/body/id = 7", "", b"<id>7</id>"),
             ("/body/id = 7", JSON, br#"{"id": [7]}"#),
             ("/body containing card", "", b"\x1f\x8b\x08"),
+            ("/body containing 4242", JSON, br#"{"card": "4242-4242"}"#),
+            ("/body containing 4242", JSON, br#"[{"card": "4242-4242"}]"#),
+            ("/body containing 4242", FORM, b"card=4242-4242"),
             ("/body/name = René", FORM, b"name=Ren%E9"),
             ("`.body.id | any`", JSON, br#"{"id": 7}"#),
             ("`.body.amont == 7`", JSON, br#"{"amount": 7}"#),
@@ -316,6 +350,9 @@ mod tests {
             (r#"`.headers | has("content-type")`"#, JSON, b"{}", true),
             ("/body/id = 7", "", b"", false),
             ("/body/id = 7", JSON, b"{}", false),
+            ("/body containing card", JSON, br#"{"card": 1}"#, true),
+            ("/body containing card", JSON, br#"{"cash": 1}"#, false),
+            ("/body containing new", JSON, br#"["renewed"]"#, false),
             ("/body/id = 7", FORM, b"id=7&name=Ren%E9", true),
         ] {
             let result = test(condition, headers, body).await;

@@ -20,6 +20,18 @@ fn a_misspelt_field_proves_no_absence() {
 }
 
 #[test]
+fn a_field_that_one_request_has_is_not_misspelt() {
+    let requests = [
+        post("", br#"{"order_ids": [7]}"#),
+        post("", br#"{"order_id": 7}"#),
+    ];
+    let steps = "Then NODE_1 has received 2 or more requests for POST /a within 30 seconds
+        And NODE_1 has received exactly 1 request for POST /a having /body/order_id = 7 within 100 ms
+        And NODE_1 has received exactly 0 requests for POST /a having /body/order_id = 8 within 100 ms";
+    assert_after(&requests, steps, 0, &["1 passed"]);
+}
+
+#[test]
 fn having_selects_the_requests_that_are_counted_and_listed() {
     let sending = [(1, "paid"), (2, "sent"), (3, "paid"), (4, "sent")].map(|(id, kind)| {
         format!(
@@ -43,10 +55,10 @@ fn having_selects_the_requests_that_are_counted_and_listed() {
 
 #[test]
 fn a_wait_with_having_sees_later_requests() {
-    let steps = r#"When I keep sending POST /a?n={{ sequence }} 100 times a second
+    let steps = "When I keep sending POST /a?n={{ sequence }} 100 times a second
         Then NODE_1 has received 20 or more requests for POST /a having /query/n > 10 within 30 seconds
         And the answer has `(.requests | length) == .count`
-        And the answer has `.requests | all(.query.n | tonumber > 10)`"#;
+        And the answer has `.requests | all(.query.n | tonumber > 10)`";
     assert_on_stub(steps, 0, &["1 passed"]);
 }
 

@@ -8,7 +8,7 @@ use trellis_requests::{
     json::{self, Value},
 };
 
-use super::{Part, Response, Section};
+use super::{Part, Response, Section, apply};
 
 /// How a response reports an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,7 +67,7 @@ impl Response {
     }
 
     /// Whether an assertion with this `condition`, which has found `part`, is about the error.
-    pub fn is_error_asserted_by(&self, condition: &Condition, part: &Part) -> bool {
+    pub async fn is_error_asserted_by(&self, condition: &Condition, part: &Part) -> bool {
         // `status != 404` says nothing about a 500, whereas `status < 500` accepts a 404 on purpose.
         let is_http = matches!(
             self.request.kind,
@@ -78,7 +78,26 @@ impl Response {
             && condition.value.filter().is_none()
             && !condition.is_upper_bound()
             && success.iter().any(|status| condition.holds(Some(status)));
-        !accepts_success && self.is_error_at(&condition.value, part)
+        !accepts_success
+            && self.is_error_at(&condition.value, part)
+            && !self.would_hold_without_error(condition).await
+    }
+
+    /// Whether `condition` is a filter that only rules out some errors, as
+    /// `.errors // [] | all(.code != 13)` does.
+    async fn would_hold_without_error(&self, condition: &Condition) -> bool {
+        let body = &self.answer.value;
+        let (Some(ErrorKind::Declared | ErrorKind::JsonRpc), Some(code), Some(names)) = (
+            self.error_kind(),
+            condition.value.filter(),
+            self.error_fields(body),
+        ) else {
+            return false;
+        };
+        let mut rest = body.as_object().cloned().unwrap_or_default();
+        rest.retain(|name, _| !names.contains(&name.as_str()));
+        let found = apply(&condition.value, code, rest.into()).await;
+        found.is_ok_and(|found| condition.holds(found.as_ref()))
     }
 
     /// Whether an assertion that has found `text` in the body is about the error.

@@ -13,7 +13,7 @@ pub(super) const MESSAGES_MAX: usize = 500_000;
 pub(in crate::node::client) enum StreamEnd {
     #[error("a step has closed it")]
     ClosedByStep,
-    #[error("the node has ended its response")]
+    #[error("the node has ended its response; if it should end, send it without `stream = true`")]
     Completed,
     #[error("the node has closed it{}", close_details(*code, reason))]
     Closed { code: Option<u16>, reason: String },

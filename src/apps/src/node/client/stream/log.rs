@@ -5,6 +5,7 @@ use std::sync::Arc;
 use reqwest::{StatusCode, header::HeaderMap};
 use trellis_requests::{
     BYTES_MAX, Received, Undecoded,
+    json::parse_json,
     messages::{Framer, Message, Messages, has_events},
     streams::MESSAGE_BYTES_MAX,
     undecoded::Omitted,
@@ -113,6 +114,15 @@ impl Log {
     /// Notes the `end` of a gRPC call. If it `has_result`, that is the answer of a call without messages.
     pub(super) fn close_call(&mut self, end: Box<Received>, has_result: bool) {
         self.add_metadata(&end.headers);
+        // The body stays the list of the messages, so it has no place for the text of an error.
+        if !end.answer.is_success
+            && !self.messages.is_empty()
+            && let Ok(error) = parse_json(&end.answer.text)
+            && let Some(text) = error["message"].as_str()
+            && let Ok(value) = text.replace(char::is_control, " ").try_into()
+        {
+            self.headers.insert("grpc-message", value);
+        }
         self.close = Some(CloseStatus::Call { end, has_result });
     }
 
