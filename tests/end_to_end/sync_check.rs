@@ -400,7 +400,7 @@ async fn the_help_lists_the_exit_codes() {
     for part in [
         "0 synced",
         "1 not synced",
-        "2 invalid arguments",
+        "2 the check cannot start",
         "3 no chain",
         "4 a node",
         "130",

@@ -5,6 +5,7 @@ use std::{fmt::Write as _, process::ExitStatus, sync::Arc, time::Duration};
 use encoding_rs::{Encoding, UTF_8};
 use node_http::{is_json, media_type_in};
 use readable::shortened;
+use regex::regex;
 use reqwest::{StatusCode, header::HeaderMap};
 use serde::de::IgnoredAny;
 use url::Url;
@@ -224,6 +225,9 @@ impl Received {
         if !is_invalid {
             return Self::of_driver(true, text.into_owned());
         }
+        if let Some(text) = decoded_markup(bytes) {
+            return Self::of_driver(true, text);
+        }
         // Binary data is a text that no value is read from; damaged JSON would lose its values.
         let is_json = json::check_syntax(&text).is_ok();
         let reason = format!("it is not valid {}", encoding.name());
@@ -375,4 +379,16 @@ pub(super) fn escaped_utf8(bytes: &[u8]) -> String {
         }
     }
     text
+}
+
+/// The text of an HTML page or an XML document that names its encoding itself.
+fn decoded_markup(bytes: &[u8]) -> Option<String> {
+    // Browsers look no further either.
+    let head = String::from_utf8_lossy(&bytes[..bytes.len().min(1024)]);
+    let declaration = regex!(
+        r#"(?is)^\s*(?:<\?xml\s[^>]*encoding|(?:<.*?)?<meta\s[^>]*charset)\s*=\s*["']?([\w-]+)"#
+    );
+    let encoding = Encoding::for_label(declaration.captures(&head)?[1].as_bytes())?;
+    let text = encoding.decode_without_bom_handling_and_without_replacement(bytes)?;
+    encoding.is_ascii_compatible().then(|| text.into_owned())
 }

@@ -353,3 +353,16 @@ fn text_that_cannot_be_decoded_does_not_prove_an_absence() {
     );
     check(LATIN, &lacks("caf"), 1, &["kind: violation"]);
 }
+
+#[test]
+fn markup_is_decoded_by_the_encoding_that_it_names() {
+    const PAGE: &[u8] =
+        b"Content-Length: 44\r\n\r\n<html><meta charset='iso-8859-1'>caf\xe9</html>";
+    const XML: &[u8] = b"Content-Length: 36\r\n\r\n<?xml encoding='latin1'?><a>caf\xe9</a>";
+    const ARCHIVE: &[u8] = b"Content-Length: 29\r\n\r\nPK\x03\x04<meta charset='latin1'>\xe9\x00";
+    let lacks_tea = "When I send GET / to WEB\nThen the answer does not contain \"tea\"";
+    let steps = format!("{lacks_tea}\nAnd the answer contains \"café\"");
+    check(PAGE, &steps, 0, &["1 passed"]);
+    check(XML, &steps, 0, &["1 passed"]);
+    check(ARCHIVE, lacks_tea, 1, &["kind: inconclusive"]);
+}
