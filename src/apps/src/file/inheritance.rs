@@ -73,7 +73,8 @@ impl Heir {
     }
 }
 
-/// Adds the `inherited` patterns of `alarms.fail` to the `own` ones. An empty list turns all of them off.
+/// Adds the `inherited` patterns of `alarms.fail` to the `own` ones.
+/// An empty list turns all of them off.
 fn add_inherited_alarms(inherited: &Table, own: &mut Table) {
     if let (Some(Value::Array(inherited)), Some(Value::Array(own))) =
         (inherited.get("fail"), own.get_mut("fail"))

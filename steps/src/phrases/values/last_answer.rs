@@ -111,7 +111,7 @@ pub(super) fn note_reading_of(
     note_part(world, part, is_error)
 }
 
-/// The same for a step that tests `part` with a `condition`.
+/// Notes that a step tests `part` with a `condition`, which may be about the error.
 pub(super) async fn note_assertion(
     world: &mut TrellisWorld,
     condition: &Condition,

@@ -96,7 +96,7 @@ impl Call {
         Self::prepare(client, request, variables, options)
     }
 
-    /// The same for an assertion, which reads a stream for as long as that lasts.
+    /// Prepares the request of an assertion, which reads a stream for as long as that lasts.
     pub fn following(
         client: &NodeClient,
         request: &Request,

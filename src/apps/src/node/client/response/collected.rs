@@ -143,7 +143,7 @@ impl Response {
         }
     }
 
-    /// The same response with its list, if `value` reads that.
+    /// Returns this response with its list added, if `value` reads that list.
     ///
     /// # Errors
     /// A list or a field that is unknown.

@@ -32,11 +32,11 @@ pub(in crate::node::client) struct Identity {
 /// Whether a request that is not declared as a stream reads the events of an earlier step.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Reuse {
-    /// It is sent again, as for a new status or new headers.
+    /// The request is sent again, as for a new status or new headers.
     Never,
-    /// It reads a stream whose end no step has seen, and whose node has not started again.
+    /// The call reads a stream whose end no step has seen, and whose node has not restarted.
     Current,
-    /// It reads any stream, since a new connection would hide a gap.
+    /// The call reads any earlier stream, since a new connection would hide a gap.
     Any,
 }
 
