@@ -259,7 +259,7 @@ mod tests {
         let mut command = Command::new("sh");
         command.args(["-c", "read -r line"]);
         let pipes = command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut child = pipes.spawn().unwrap();
+        let mut child = crate::forks::spawn(pipes);
         let pid = Pid::from_child(&child);
         assert!(!Procfs.is_exiting(pid));
         drop(child.stdin.take());
