@@ -356,7 +356,7 @@ impl Expectation {
                     && let Some(Window { step, .. }) = &self.scope().window =>
             {
                 let advice = format!(
-                    "such a message had already arrived before the step `{step}`; if you expect it, wait for it above that step"
+                    "such a message had already arrived before the step `{step}`; if you expect it, wait above that step for exactly what this one forbids, as `any(.state == \"lost\")` does for `all(.state != \"lost\")`"
                 );
                 Ok((holds, format!("{seen}; {advice}")))
             }

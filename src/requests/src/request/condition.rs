@@ -1,5 +1,6 @@
 //! Conditions on a value, such as `status/leader = "n1"`.
 
+mod message_test;
 mod operand;
 #[cfg(test)]
 mod placeholder_tests;
@@ -8,6 +9,7 @@ use std::{cmp::Ordering, fmt, str::FromStr};
 
 use regex::Regex;
 
+pub use self::message_test::MessageTest;
 use self::operand::Operand;
 use super::error_filter::is_set;
 use crate::data::{

@@ -167,7 +167,12 @@ fn a_later_action_does_not_hide_a_forbidden_message_that_no_step_has_waited_for(
 
 #[test]
 fn a_wait_for_another_part_of_a_forbidden_message_does_not_excuse_it() {
-    for wait in ["`length` = 2", "/1/data = 1"] {
+    for wait in [
+        "`length` = 2",
+        "/1/data = 1",
+        r#"`any(.event != "hello")`"#,
+        r#"`any(.event == "paid" or .event == "shipped")`"#,
+    ] {
         let steps = format!(
             "And {CONNECTED}
             When I send POST /paid to WEB

@@ -189,6 +189,16 @@ impl Expectation {
         }
         let all = call.cut_off().await?.ok()?;
         let older = all.count_before(self.scope().window.as_ref()?);
+        let forbidden = if self.is_forbidden {
+            prohibition.wanted_messages()
+        } else {
+            prohibition.forbidden_messages()
+        };
+        let mut waits = call.awaited();
+        waits.retain(|wait| match (wait.wanted_messages(), &forbidden) {
+            (Some(wanted), Some(forbidden)) => wanted.includes(forbidden),
+            _ => false,
+        });
         // A bisection finds the forbidden messages without running a filter for each message.
         let mut suspects = Vec::from_iter((older > 0).then_some(0..older));
         while let Some(range) = suspects.pop() {
@@ -204,8 +214,8 @@ impl Expectation {
                 continue;
             }
             let mut is_awaited = false;
-            for condition in call.awaited() {
-                is_awaited |= all.is_awaited(range.start, &condition, prohibition).await;
+            for wait in &waits {
+                is_awaited |= all.is_wanted_by(range.start, wait).await;
             }
             if !is_awaited {
                 self.has_older_breach.store(true, Ordering::Relaxed);

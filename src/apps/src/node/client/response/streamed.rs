@@ -1,8 +1,7 @@
 //! A response that is a stream: its last messages, and what its messages so far can prove.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::ops::Range;
 
-use regex::regex;
 use reqwest::StatusCode;
 use trellis_clock::Instant;
 use trellis_requests::{
@@ -97,28 +96,15 @@ impl Response {
         })
     }
 
-    /// Whether a wait with this `condition` has expected what `prohibition` forbids in the message
-    /// at `index`.
-    ///
-    /// Both must name the same field or value of that message. A wait for its id, or for the number
-    /// of messages, would have passed whatever the message says.
-    pub async fn is_awaited(
-        &self,
-        index: usize,
-        condition: &Condition,
-        prohibition: &Condition,
-    ) -> bool {
+    /// Whether the message at `index` is one that a wait with this `condition` has looked for.
+    pub async fn is_wanted_by(&self, index: usize, condition: &Condition) -> bool {
         let Some(all) = &self.received.messages else {
             return false;
         };
-        let message = all.only(index..index + 1).value().to_string();
-        let common = &words_in(&condition.to_string()) & &words_in(&prohibition.to_string());
-        if common.is_disjoint(&words_in(&message)) {
-            return false;
-        }
         if condition.names_one_message() {
             return all.is_named_by(index, condition.value.pointer().unwrap_or_default());
         }
+        // A count may need several messages, so it is enough that this one changes the result.
         let with = self.result_for(condition, index..index + 1).await;
         with.is_some() && with != self.result_for(condition, 0..0).await
     }
@@ -168,14 +154,6 @@ impl Response {
         let holds = other.meets(condition, found.as_ref());
         Some((found, holds))
     }
-}
-
-/// The words of `text`, apart from those that only lead to another, as `data` does in `.data.id`.
-fn words_in(text: &str) -> BTreeSet<String> {
-    regex!(r"(?:\w+[./])*(\w+)")
-        .captures_iter(text)
-        .map(|found| found[1].to_owned())
-        .collect()
 }
 
 /// Why a body of this `extent` refutes nothing.
