@@ -21,7 +21,7 @@ pub use data::{
 pub use request::{
     HTTP, METRICS, Request,
     answer::Answer,
-    condition::{Condition, Incomparable},
+    condition::{Condition, Incomparable, MessageTest},
     cookies::{CookieJar, conceal_cookies, conceal_quoted, cookie_values, cookies_in, quotes},
     credentials::{ReceivedCredentials, conceal_credential, credentials_in, is_authorization},
     error::RequestError,

@@ -215,21 +215,30 @@ async fn poll(shared: Weak<Shared>, client: NodeClient, reading: Reading, ask_no
         };
         let asked = Instant::now();
         let (within, spelling) = (reading.answer_within, sampler.0.reported.spelling());
-        let answer = match &reading.expectation {
-            Some(expectation) => expectation.poll(&client, &reading).await,
+        let result = match &reading.expectation {
+            // An expectation judges undecoded data itself.
+            Some(expectation) => expectation
+                .poll(&client, &reading)
+                .await
+                .map(|answer| (answer, None)),
             None => client
                 .poll(&reading.request, &reading.variables, within, spelling)
                 .await
                 .map_err(problem),
         };
         drop(turn);
+        let (answer, undecoded) = match result {
+            Ok((answer, undecoded)) => (Ok(Arc::new(answer)), undecoded.map(Arc::new)),
+            Err(problem) => (Err(problem), None),
+        };
         sampler.0.state.lock().publish(Sample {
             node: client.node().name().clone(),
             incarnation: client.node().incarnation,
             key: Arc::clone(&reading.key),
             asked,
             answered: Instant::now(),
-            answer: answer.map(Arc::new),
+            answer,
+            undecoded,
         });
         let every = client.file.watch_every.unwrap_or(POLL_EVERY);
         let rest = every.saturating_sub(asked.elapsed());

@@ -237,6 +237,7 @@ impl<'c> Timelines<'c> {
         let mut nodes = self.asked().filter(|(_, node)| counts(node));
         nodes.find_map(|(name, node)| match node.finding()? {
             Finding::Incomparable(why) => Some(format!("on {name} {why}")),
+            Finding::Undecoded(why) => Some(format!("on {name}, {why}")),
             Finding::Unmarked => Some(format!("cannot tell how far the value has risen on {name}")),
             _ => None,
         })

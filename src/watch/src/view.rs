@@ -5,7 +5,9 @@ use std::{collections::BTreeMap, fmt::Write as _, sync::Arc, time::Duration};
 use readable::{joined, shortened_in_middle};
 use trellis_clock::Instant;
 use trellis_domain::{NodeName, VerdictKind};
-use trellis_requests::{Answer, Request, ValueRef, Variables, cannot_have, is_shown, json};
+use trellis_requests::{
+    Answer, Request, ValueRef, Variables, cannot_have, is_shown, json, undecoded::UndecodedParts,
+};
 
 use crate::{expectation::Expectation, trace::TRACED_CHARS_MAX};
 
@@ -39,6 +41,7 @@ pub(crate) struct Sample {
     pub(crate) asked: Instant,
     pub(crate) answered: Instant,
     pub(crate) answer: Result<Arc<Answer>, Problem>,
+    pub(crate) undecoded: Option<Arc<UndecodedParts>>,
 }
 
 /// The latest result of one request to one node.
@@ -50,6 +53,8 @@ pub(crate) struct LastResult {
     answer: Option<(Arc<Answer>, Instant)>,
     /// The error of the latest request.
     error: Option<Problem>,
+    /// What could not be decoded in the latest response.
+    undecoded: Option<Arc<UndecodedParts>>,
 }
 
 /// A value that a claim reads from each node.
@@ -157,6 +162,7 @@ impl NodeAnswers {
             answered: sample.answered,
             answer,
             error,
+            undecoded: sample.undecoded,
         };
         self.incarnation = sample.incarnation;
         self.answers.insert(sample.key, result);
@@ -175,6 +181,11 @@ impl NodeAnswers {
         let result = self.answers.get(&reading.key)?;
         let (answer, _) = result.answer.as_ref().filter(|_| result.error.is_none())?;
         Some(answer)
+    }
+
+    /// What could not be decoded in the response to the latest request.
+    pub(crate) fn undecoded(&self, reading: &Reading) -> Option<&UndecodedParts> {
+        self.answers.get(&reading.key)?.undecoded.as_deref()
     }
 
     /// The value and its age, for messages.

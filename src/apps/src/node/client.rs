@@ -37,7 +37,8 @@ pub use repeated::{RepeatedRequest, Unread};
 pub(super) use trellis_requests::Purpose;
 use trellis_requests::{
     Answer, Escape, Received, Request, RequestError, RequestKind, SEQUENCE, Spelling, ValueRef,
-    Variables, data, escape, is_outcome, json, template, undecoded,
+    Variables, data, escape, is_outcome, json, template,
+    undecoded::{self, UndecodedParts},
 };
 
 use crate::{
@@ -199,9 +200,12 @@ impl NodeClient {
         let route = self.route(Resend::IfSafe);
         self.send_and_read(purpose, request, variables, route, None, within)
             .await
+            .map(|(answer, _)| answer)
     }
 
-    /// Like [`NodeClient::send`], for a watch. `spelling` learns which keys of its filter the answer has.
+    /// Like [`NodeClient::send`], for a watch. It also returns what could not be decoded.
+    ///
+    /// `spelling` learns which keys of the filter the answer has.
     #[doc(hidden)]
     pub async fn poll(
         &self,
@@ -209,7 +213,7 @@ impl NodeClient {
         variables: &Variables,
         within: Duration,
         spelling: &Spelling,
-    ) -> Result<Answer, RequestError> {
+    ) -> Result<(Answer, Option<UndecodedParts>), RequestError> {
         let route = self.route(Resend::IfSafe);
         let read = self.send_and_read(
             Purpose::Watch,
@@ -219,7 +223,7 @@ impl NodeClient {
             Some(spelling),
             within,
         );
-        let mut answer = read.await?;
+        let (mut answer, undecoded) = read.await?;
         if let Some(error) = &self.file.error
             && answer.is_error_in_body()
             && let json::Value::Object(fields) = &mut answer.value
@@ -227,7 +231,7 @@ impl NodeClient {
             // Claims can read the error. Its other fields may only be placeholders.
             fields.retain(|name, _| error.reads(name) || is_outcome(name));
         }
-        Ok(answer)
+        Ok((answer, undecoded))
     }
 
     async fn send_and_read(
@@ -238,7 +242,7 @@ impl NodeClient {
         route: Route<'_>,
         spelling: Option<&Spelling>,
         within: Duration,
-    ) -> Result<Answer, RequestError> {
+    ) -> Result<(Answer, Option<UndecodedParts>), RequestError> {
         let own = self.own(request)?;
         let rendered = self.render(own, variables)?;
         let mut received = self.send_rendered(own, &rendered, route, within).await?;
@@ -253,7 +257,9 @@ impl NodeClient {
             return Err(RequestError::Unknown(doubt));
         }
         received.keeps_text = matches!(purpose, Purpose::Watch | Purpose::Ready);
-        received.read(own, within).await
+        let filter = own.filter.as_ref().map(|filter| filter.code());
+        let undecoded = UndecodedParts::new(received.undecoded_for(""), filter);
+        Ok((received.read(own, within).await?, undecoded))
     }
 
     /// Sends `request` on a new connection. It must succeed, and not be denied by its filter.
@@ -284,8 +290,8 @@ impl NodeClient {
             .send_and_read(purpose, request, variables, route, None, within)
             .await
         {
-            Ok(answer) if request.confirms(&answer) => Ok(answer),
-            Ok(answer) => Err(format!("{shown} returned {answer}")),
+            Ok((answer, _)) if request.confirms(&answer) => Ok(answer),
+            Ok((answer, _)) => Err(format!("{shown} returned {answer}")),
             Err(error) => Err(format!("{shown}: {}", readable::in_one_line(&error))),
         }
     }

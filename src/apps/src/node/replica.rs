@@ -168,7 +168,7 @@ impl NodeClient {
         let answers = requests.into_iter().map(|(key, request)| async move {
             let variables = Variables::new();
             let polled = self.poll(&request, &variables, ANSWER_WITHIN, self.spelling());
-            (key, polled.await)
+            (key, polled.await.map(|(answer, _)| answer))
         });
         Ok(join_all(answers).await.into_iter().collect())
     }

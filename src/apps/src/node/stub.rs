@@ -301,7 +301,9 @@ impl StubClient {
             let json = fields.json_with(&json!({}));
             ReceivedCredentials::new(&fields.headers, &json).conceal_all();
             items.push_json(json, Some(header_object(&fields.headers)))?;
-            items.is_undecoded |= fields.is_undecoded;
+            if fields.is_undecoded {
+                items.note_undecoded("an item has bytes that are invalid in their encoding");
+            }
         }
         Ok(items)
     }

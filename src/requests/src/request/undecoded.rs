@@ -59,6 +59,39 @@ pub struct Reading<'a> {
     pub text: &'a str,
 }
 
+/// The undecoded parts of a watch's response, which each condition on the watch must consider.
+#[derive(Debug)]
+pub struct UndecodedParts {
+    parts: Vec<Undecoded>,
+    filter: Option<Code>,
+}
+
+impl UndecodedParts {
+    /// The `parts` of a response that was read with this `filter`. `None` if there are no parts.
+    pub fn new(parts: Vec<Undecoded>, filter: Option<&Code>) -> Option<Self> {
+        (!parts.is_empty()).then(|| Self {
+            parts,
+            filter: filter.cloned(),
+        })
+    }
+
+    /// Why the result of `condition` proves nothing, for the value `found` in the decoded `text`.
+    pub fn doubt_of(
+        &self,
+        condition: &Condition,
+        found: Option<&Value>,
+        text: &str,
+    ) -> Option<String> {
+        let reading = Reading {
+            filter: self.filter.clone(),
+            pointer: condition.value.pointer().unwrap_or_default(),
+            found,
+            text,
+        };
+        doubt_of(&self.parts, condition, &reading, condition.holds(found))
+    }
+}
+
 impl Undecoded {
     /// A field that has been dropped from the object that contains `pointer`.
     pub fn field(pointer: impl Into<String>, reason: impl Into<String>) -> Self {

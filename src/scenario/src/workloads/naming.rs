@@ -6,6 +6,8 @@ use trellis_apps::Unread;
 use trellis_requests::{Answer, RequestError, ValueRef, json::Value};
 use trellis_sessions::{chain::ChainSession, transaction_in};
 
+use super::tally::Tally;
+
 /// How a load names the transactions that it sends.
 pub(super) struct Naming {
     /// Where each response has the id.
@@ -26,17 +28,25 @@ impl Naming {
 }
 
 /// The answer, and why it names no transaction although it is a success and should.
+///
+/// The `tally` learns of a success that could not be decoded completely.
 pub(super) async fn read(
     unread: Unread<'_>,
     within: Duration,
     naming: Option<&Naming>,
+    tally: &Tally,
 ) -> Result<(Answer, Option<String>), RequestError> {
-    let Some(naming) = naming else {
-        return Ok((unread.read(within).await?, None));
+    let undecoded = unread.undecoded();
+    let (answer, found) = match naming {
+        Some(naming) => Box::pin(unread.read_with_value(&naming.value, within)).await?,
+        None => (unread.read(within).await?, None),
     };
-    let (answer, found) = Box::pin(unread.read_with_value(&naming.value, within)).await?;
-    let followed = answer
-        .is_success
-        .then(|| naming.follow(&answer, found.as_ref()));
-    Ok((answer, followed.and_then(Result::err)))
+    if !answer.is_success {
+        return Ok((answer, None));
+    }
+    if let Some(reason) = undecoded {
+        tally.note_undecoded(reason);
+    }
+    let problem = naming.and_then(|naming| naming.follow(&answer, found.as_ref()).err());
+    Ok((answer, problem))
 }

@@ -68,7 +68,15 @@ pub(super) async fn probe(
     let node = request.client().node();
     let begun = Instant::now();
     delivery.requests.send();
-    let answer = async { read(request.send(within).await?, within, naming).await };
+    let answer = async {
+        read(
+            request.send(within).await?,
+            within,
+            naming,
+            &delivery.requests,
+        )
+        .await
+    };
     match answer.await {
         Ok((_, Some(problem))) => Err(StepError::violation(format!("{node} {problem}"))),
         Ok((answer, _)) if answer.is_success => {
@@ -113,7 +121,7 @@ pub(super) async fn send(
         Ok(answer) => {
             entry.note_answer();
             let _reading = unread.token();
-            read(answer, within, naming.as_deref()).await
+            read(answer, within, naming.as_deref(), &delivery.requests).await
         }
         Err(error) => Err(error),
     };

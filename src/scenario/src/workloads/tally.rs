@@ -1,6 +1,9 @@
 //! What became of the requests of a workload, with those that confirm it at a checkpoint or in the end.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{
+    OnceLock,
+    atomic::{AtomicU64, Ordering},
+};
 
 use parking_lot::Mutex;
 use trellis_apps::Items;
@@ -12,6 +15,8 @@ pub(super) struct Tally {
     /// Those that no node could take.
     unsent: AtomicU64,
     successes: Mutex<Successes>,
+    /// Why a part of some successful response could not be decoded.
+    undecoded: OnceLock<String>,
 }
 
 #[derive(Debug, Default)]
@@ -33,6 +38,7 @@ pub struct LoadOutcome {
     /// The others, also those that were not sent.
     pub failed: u64,
     responses: Vec<Box<str>>,
+    undecoded: Option<String>,
 }
 
 impl Tally {
@@ -52,6 +58,10 @@ impl Tally {
         }
     }
 
+    pub(super) fn note_undecoded(&self, reason: String) {
+        self.undecoded.get_or_init(|| reason);
+    }
+
     pub(super) fn leave_unsent(&self, count: u64) {
         self.unsent.fetch_add(count, Ordering::Relaxed);
     }
@@ -64,6 +74,9 @@ impl Tally {
         all.succeeded += successes.count;
         all.failed += sent - successes.count + self.unsent.load(Ordering::Relaxed);
         all.responses.append(&mut successes.responses);
+        if let Some(reason) = self.undecoded.get() {
+            all.undecoded = Some(reason.clone());
+        }
     }
 }
 
@@ -84,6 +97,9 @@ impl LoadOutcome {
         let mut items = Items::default();
         for response in &self.responses {
             items.push(response).map_err(advice)?;
+        }
+        if let Some(reason) = &self.undecoded {
+            items.note_undecoded(reason);
         }
         Ok(items)
     }

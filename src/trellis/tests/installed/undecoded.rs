@@ -8,7 +8,7 @@ use fastrand::Rng;
 use tokio_tungstenite::tungstenite::{Message, protocol::CloseFrame};
 
 use self::servers::{Reply, gzip, message_frame, protobuf_field};
-use super::{number, with_file};
+use super::{assert_steps, number, with_file};
 
 const PROTO: &str = r#"syntax = "proto3";
 package test;
@@ -414,6 +414,31 @@ fn no_negative_assertion_passes_for_a_secret_that_the_node_has_sent() {
         !output.contains("kind: mistake") && !output.contains("kind: environment"),
         "{output}"
     );
+}
+
+#[test]
+fn an_archive_proves_no_absence_in_a_watch_or_a_load() {
+    let trellis = with_file(
+        "image = 'none'
+        ports.http = 80
+        ready = ['tcp http']
+        watch.dump = 'run cat apps/dump.gz'
+        requests.export = 'run cat apps/dump.gz'",
+    );
+    std::fs::write(trellis.path("apps/dump.gz"), gzip(&b"secret ".repeat(20))).unwrap();
+    let address = Reply::whole("", b"ok", "").serve();
+    for steps in [
+        "Then for 1 second, no node has dump/ containing secret",
+        r#"When I keep sending export 2 times a second
+        And I stop sending
+        Then the answer has `.answers | tojson | contains("secret")` = false"#,
+    ] {
+        let steps = format!(
+            "Given external nodes:\n| node | url |\n| WEB | http://{address} |\nAnd the nodes are ready\n{steps}"
+        );
+        let parts = ["could not decode", "kind: inconclusive"];
+        assert_steps(&trellis, &steps, 1, &parts);
+    }
 }
 
 #[test]

@@ -48,6 +48,8 @@ pub(crate) enum Finding {
     NoNumber,
     /// Its value cannot be compared.
     Incomparable(Incomparable),
+    /// The result depends on data that Trellis could not decode, for this reason.
+    Undecoded(String),
     /// Its marks neither show the rise nor rule it out.
     Unmarked,
     /// It gave no readable answer.
@@ -57,7 +59,10 @@ pub(crate) enum Finding {
 impl Finding {
     /// Whether the node gave an answer that the claim can use.
     pub(crate) fn is_usable(&self) -> bool {
-        !matches!(self, Self::Incomparable(_) | Self::Unmarked | Self::Silent)
+        !matches!(
+            self,
+            Self::Incomparable(_) | Self::Undecoded(_) | Self::Unmarked | Self::Silent
+        )
     }
 
     fn of(holds: bool) -> Self {
@@ -105,6 +110,12 @@ impl Claim {
         let Ok(found) = self.reported.read(reading, node) else {
             return Finding::Silent;
         };
+        if let Some(parts) = node.undecoded(reading)
+            && let Some(answer) = node.answer(reading)
+            && let Some(doubt) = parts.doubt_of(condition, found.as_ref(), &answer.text)
+        {
+            return Finding::Undecoded(doubt);
+        }
         let holds = condition.test(found.as_ref());
         holds.map_or_else(Finding::Incomparable, Finding::of)
     }

@@ -47,6 +47,7 @@ pub(crate) fn sample(node: usize, incarnation: u32, x: Option<&Value>) -> Sample
         key: reading().key,
         asked: Instant::now(),
         answered: Instant::now(),
+        undecoded: None,
         answer: answer.ok_or_else(|| {
             (
                 trellis_domain::VerdictKind::Inconclusive,

@@ -132,6 +132,12 @@ impl RepeatedRequest {
 }
 
 impl Unread<'_> {
+    /// Why a part of the response could not be decoded, if there is such a part.
+    pub fn undecoded(&self) -> Option<String> {
+        let parts = self.received.undecoded_for("");
+        parts.into_iter().next().map(|part| part.reason)
+    }
+
     /// The answer. A success has a value only if the request has a filter. An error of JSON-RPC is no success.
     ///
     /// # Errors

@@ -217,7 +217,10 @@ mod tests {
         for (wait, prohibition) in [
             (r#"`any(.event=="paid")`"#, NEVER_PAID),
             (r#"`any(.[]; .id == 7 and .event == "paid")`"#, NEVER_PAID),
-            (r#"`map(select(.event == "paid")) | length` = 2"#, NEVER_PAID),
+            (
+                r#"`map(select(.event == "paid")) | length` = 2"#,
+                NEVER_PAID,
+            ),
             ("/1/event = paid", NEVER_PAID),
             ("/ containing paid", NEVER_PAID),
             (r#"/ containing "event: paid""#, NEVER_PAID),
@@ -237,7 +240,10 @@ mod tests {
             (r#"`any(.event == "paid" or .event == "lost")`"#, NEVER_PAID),
             (r#"`any(.id == 7 or .a and .event == "paid")`"#, NEVER_PAID),
             (r#"`any(.plan == "paid")`"#, NEVER_PAID),
-            (r#"`map(select(.event == "paid")) | length` < 9"#, NEVER_PAID),
+            (
+                r#"`map(select(.event == "paid")) | length` < 9"#,
+                NEVER_PAID,
+            ),
             ("/1/event", NEVER_PAID),
             ("/ containing pai", NEVER_PAID),
             ("/ containing 7", "`all(.retries != 7)`"),

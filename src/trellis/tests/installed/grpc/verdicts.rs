@@ -28,6 +28,39 @@ fn an_unknown_field_proves_no_absence() {
 }
 
 #[test]
+fn an_unknown_field_proves_no_absence_in_a_watch_or_a_load() {
+    let node = Node::replying(
+        Reply::default()
+            .message(&[field(1, "lamp"), field(7, "secret")])
+            .ok(),
+    );
+    let settings =
+        format!("protos = ['{FOLDER}/store.proto']\nwatch.item = 'grpc store.Store/Get'");
+    let load = [
+        "I keep sending grpc store.Store/Get 10 times a second",
+        "I stop sending",
+    ];
+    let readable = [
+        "WEB has item/name = lamp within 30 seconds",
+        load[0],
+        load[1],
+        "the answer has /answers/0/name = lamp",
+    ];
+    node.check_with(&settings, &readable, 0, PASSED);
+    for steps in [
+        &[r#"for 1 second, WEB has item`has("card")` = false"#][..],
+        &[r#"for 1 second, no node has item`tojson` containing secret"#],
+        &[
+            load[0],
+            load[1],
+            r#"the answer has `.answers | tojson | contains("secret")` = false"#,
+        ],
+    ] {
+        node.check_with(&settings, steps, 1, &["has no field 7", INCONCLUSIVE]);
+    }
+}
+
+#[test]
 fn an_unknown_detail_proves_neither_an_absence_nor_a_violation() {
     let node =
         Node::replying(Reply::default().abort(&[any(3, "other.Coupon", &[field(1, "secret")])]));

@@ -28,8 +28,8 @@ pub struct Items {
     /// The JSON of each, and the headers that it has as a further field.
     all: Vec<(String, Option<Map>)>,
     bytes: usize,
-    /// Whether one has bytes that are invalid in its encoding.
-    pub(crate) is_undecoded: bool,
+    /// Why a part of some item could not be decoded.
+    undecoded: Option<String>,
 }
 
 /// What an answer lacks, with the message for a step that needs it.
@@ -54,6 +54,11 @@ impl Items {
             return self.push_json(text.to_owned(), None);
         }
         self.push_json(Value::from(text.trim()).to_string(), None)
+    }
+
+    /// Notes that a part of an item could not be decoded, for this `reason`.
+    pub fn note_undecoded(&mut self, reason: &str) {
+        self.undecoded.get_or_insert_with(|| reason.to_owned());
     }
 
     /// Adds JSON, which must be an object if it has `headers`.
@@ -170,8 +175,8 @@ impl Response {
             None => json::parse_json(&text).map_err(unknown)?,
         };
         let mut received = Received::of_driver(true, text);
-        if items.is_undecoded {
-            let reason = "an item has bytes that are invalid in their encoding";
+        // The decoded parts stay usable, but the list proves no absence.
+        if let Some(reason) = &items.undecoded {
             received
                 .undecoded
                 .push(Undecoded::bytes(format!("/{name}"), reason));
