@@ -91,7 +91,7 @@ Feature: Claims about starting and syncing a chain node fail when they are false
         | I stop all nodes  |
         | I kill NODE_1     |
 
-    # fails with: NODE_1 (
+    # fails with: NODE_1: cannot check the invariant
     @silent
     Scenario: A node that should stay synced is silent
       Given nodes may be silent for 2 seconds

@@ -210,7 +210,8 @@ impl SyncInvariant {
             };
             let now = Instant::now().into_std();
             let answered = node.answers.advance(now, answer);
-            answered.map_err(|gap| lapse(LapseCause::Silent, gap.to_string()))?;
+            // A gap in which no poll has ended does not name its node.
+            answered.map_err(|gap| lapse(LapseCause::Silent, format!("{name}: {gap}")))?;
             let confirmed = node.confirmations.advance(now, confirmation);
             confirmed.map_err(|failure| match failure {
                 Lapse::Breach => {
