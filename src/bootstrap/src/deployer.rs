@@ -53,7 +53,8 @@ pub trait Deployer: Send + Sync + 'static {
         false
     }
 
-    /// Checks the settings of the backend and the files that they name, without contacting anything. A dry run does this too.
+    /// Checks the settings of the backend and the files that they name, without contacting
+    /// anything. A dry run does this too.
     ///
     /// # Errors
     /// An invalid setting, or a file that cannot be used.

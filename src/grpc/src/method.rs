@@ -92,7 +92,8 @@ impl Described {
                 )),
             }
         }
-        // After a success, steps read the messages instead of this body, so the trailers stay whole.
+        // After a success, steps read the messages instead of this body, so the trailers stay
+        // whole.
         if status.code != 0 {
             status.metadata.remove(STATUS_MESSAGE);
             status.metadata.remove(STATUS_DETAILS);

@@ -123,9 +123,9 @@ fn simplify_message(message: &mut DescriptorProto) {
     if let Some(options) = &mut message.options {
         options.uninterpreted_option.clear();
         // The pool trusts this option, and would panic on a map without a valid key and value.
-        options.map_entry = options
-            .map_entry
-            .filter(|_| are_key_and_value(&message.field));
+        if !are_key_and_value(&message.field) {
+            options.map_entry = None;
+        }
     }
     for oneof in &mut message.oneof_decl {
         oneof.options = None;

@@ -1,4 +1,8 @@
 //! Reads the response to a call: its metadata, its messages and its status.
+//!
+//! The framing is only a prefix of five bytes. It is read here because the decoder of `tonic` ends
+//! the call at a message that it cannot decompress, whereas Trellis marks that message as undecoded
+//! and reads on. The module `channel` gives the other reasons for not using that crate.
 
 use std::{error::Error, io::Read, iter, mem};
 

@@ -25,8 +25,8 @@ pub(crate) struct Types(Mutex<Pools>);
 struct Pools {
     /// The types from `protos` and from the node.
     described: DescriptorPool,
-    /// The same, with the standard error details once they are needed. The two are kept apart,
-    /// because the node may later describe a file with its own copy of those details.
+    /// The described types, plus the standard error details once they are needed. The two pools
+    /// are kept apart, because the node may later describe a file with its own copy of the details.
     complete: DescriptorPool,
 }
 

@@ -1,12 +1,14 @@
 //! Decisions of operators and nodes about the views of a group, stored in one key-value bucket.
 //!
-//! The bucket holds one [`ViewPlan`] for each type of views, the announcement of each node, its format and its source.
+//! The bucket holds one [`ViewPlan`] for each type of views, the announcement of each node, its
+//! format and its source.
 //! Every copy, every new generation and every verification follows the plan, so all of them come to the same views.
 //! A plan is changed by compare-and-set, by the node that received the request.
 //!
 //! The key `format` of the bucket is `1`; a bucket without it has that version too.
 //! With any other value a node writes nothing to the bucket, follows none of its decisions, and is not ready.
-//! The same holds if the key `source` names another stream or other subjects than the settings of the node (see `source`).
+//! The same holds if the key `source` names another stream or other subjects than the settings of
+//! the node (see `source`).
 
 mod bucket;
 mod source;

@@ -275,14 +275,14 @@ impl Request {
         })
     }
 
-    /// Whether it is a gRPC call for any kind of node.
+    /// Whether the request is a gRPC call for any kind of node.
     #[doc(hidden)]
     pub fn is_grpc(&self) -> bool {
         self.forms()
             .any(|it| matches!(it.kind, RequestKind::Grpc { .. }))
     }
 
-    /// Whether it opens a WebSocket for any kind of node.
+    /// Whether the request opens a WebSocket for any kind of node.
     #[doc(hidden)]
     pub fn is_websocket(&self) -> bool {
         self.forms()

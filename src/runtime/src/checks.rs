@@ -59,7 +59,10 @@ impl Cluster {
     /// Fails the scenario if a check does not hold for a `node` that has recovered, or postpones
     /// the check if a fault may explain that.
     pub(crate) async fn confirm_checks(&self, node: &NodeHandle) {
-        let Some(provisioning) = self.app().provisioning().filter(|_| self.is_ours(node)) else {
+        if !self.is_ours(node) {
+            return;
+        }
+        let Some(provisioning) = self.app().provisioning() else {
             return;
         };
         let checks = self.inner.checks.get_or_init(|| {
@@ -126,7 +129,8 @@ impl Checks {
             let excuse = Excuse::Fault(fault);
             return Some(Postponed { failed, excuse });
         }
-        let (check, seen) = (failed.name, failed.seen);
+        let check = failed.name;
+        let seen = failed.seen;
         if failed.is_answered {
             let text = format!("the check {check} fails after a recovery: {name}: {seen}");
             self.journal.failed(VerdictKind::Violation, text);

@@ -165,7 +165,8 @@ impl Arriving {
         response
     }
 
-    /// Selects the rule for the response, and notes the faults that the request has narrowly missed.
+    /// Selects the rule for the response, and notes the faults that the request has narrowly
+    /// missed.
     async fn rule(&self) -> Option<Arc<Rule>> {
         let candidates = self.stub.record.borrow().rules_for(self.id);
         let mut matching = Vec::new();

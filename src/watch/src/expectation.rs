@@ -60,7 +60,8 @@ pub struct Expectation {
     settled: Mutex<BTreeMap<NodeName, Outcome>>,
     /// For an assertion about a period: how many older messages of each stream it leaves out.
     skipped: Mutex<BTreeMap<NodeName, usize>>,
-    /// Whether a forbidden message is older than the window, and counts because no wait has expected it.
+    /// Whether a forbidden message is older than the window, and counts because no wait has
+    /// expected it.
     has_older_breach: AtomicBool,
     /// Signals each new entry of `settled`.
     has_settled: Notify,

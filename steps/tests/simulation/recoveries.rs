@@ -60,7 +60,8 @@ fn a_check_blames_a_recovery_only_if_it_has_held_and_now_fails() {
     }
 }
 
-/// Restarts NODE_1 while it is isolated, and goes on with `steps`. Its check fails from [`BREAK`] until `POST /repair`, and for `delay` longer.
+/// Restarts NODE_1 while it is isolated, and goes on with `steps`. Its check fails from [`BREAK`]
+/// until `POST /repair`, and for `delay` longer.
 #[track_caller]
 fn check_postponed(app: &str, steps: &str, delay: Duration, verdict: Verdict, text: &str) {
     let steps = format!(
@@ -91,7 +92,8 @@ fn an_excused_check_runs_again_when_its_fault_has_ended() {
     let fails = "the check whole fails after a recovery";
     let heal = "And I heal the network";
     let repair = "And I send POST /repair to NODE_1";
-    let (stop, wait) = ("And I stop all nodes", "And the cluster runs for 1 minute");
+    let stop = "And I stop all nodes";
+    let wait = "And the cluster runs for 1 minute";
     let advice = "end the isolation of NODE_1";
     for (steps, verdict, text) in [
         (&[heal][..], Violation, fails),

@@ -17,7 +17,8 @@ impl AppFile {
     /// The file with the fields of `kind` in place of its own.
     ///
     /// # Errors
-    /// An unknown kind, with the nearest known one; or an inherited kind that would ignore a field of this file.
+    /// An unknown kind, with the nearest known one; or an inherited kind that would ignore a field
+    /// of this file.
     pub fn kind(&self, kind: &KindName) -> Result<&Arc<Self>, String> {
         let file = self.kinds.get(kind).ok_or_else(|| {
             let help = if self.roles().any(|role| role == kind.as_str()) {

@@ -27,7 +27,7 @@ const SEARCH_WITHIN: Duration = Duration::from_mins(1);
 
 /// The header that marks a rule from a step. Only such a rule can be a fault of the scenario.
 ///
-/// Its value is the number of the step, or 0 in a background.
+/// The value of the header is the number of the step, or 0 in a background.
 pub const STEP_HEADER: &str = "trellis-step";
 
 /// The response to the requests that are `like` a method and a path.
@@ -121,7 +121,7 @@ pub struct RequestsQuestion {
 /// A step's assertion that a stub has received none of some requests.
 #[derive(Serialize, Deserialize)]
 pub struct AssertedAbsence {
-    /// Those requests.
+    /// The requests that must not have arrived.
     pub selection: StubSelection,
     /// The number of the step.
     pub step: u64,

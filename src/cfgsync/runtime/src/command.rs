@@ -42,7 +42,8 @@ const EXIT_SIGNAL: u8 = 128;
 
 /// Serves the files of a bundle to its nodes.
 ///
-/// If CFGSYNC_TOKEN or CFGSYNC_TOKEN_FILE is set, clients need the same token. An address other than loopback needs a token, or --public.
+/// If CFGSYNC_TOKEN or CFGSYNC_TOKEN_FILE is set, clients need the same token. An address other
+/// than loopback needs a token, or --public.
 ///
 /// Exit code: 0 ended by SIGINT or SIGTERM, 1 cannot serve, 2 invalid arguments, configuration or bundle.
 #[derive(Debug, Parser)]

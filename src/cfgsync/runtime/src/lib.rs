@@ -21,7 +21,8 @@
 //! # }
 //! ```
 //!
-//! Without a token, that server refuses any address other than loopback. If the files contain no secrets, call `with_public_files` instead of `with_bearer_token`.
+//! Without a token, that server refuses any address other than loopback. If the files contain no
+//! secrets, call `with_public_files` instead of `with_bearer_token`.
 //!
 //! # Fetch the files in Rust
 //!

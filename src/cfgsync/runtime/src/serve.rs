@@ -40,7 +40,8 @@ pub enum ServeError {
 /// Serves what a configuration file names, until it is dropped.
 ///
 /// # Errors
-/// An invalid configuration, such as one with an address other than loopback and no token, or a port that is in use.
+/// An invalid configuration, such as one with an address other than loopback and no token, or a
+/// port that is in use.
 ///
 /// # Cancel safety
 /// Dropping closes the listener, and closes each connection after its current request.
@@ -74,8 +75,10 @@ pub async fn serve_snapshot_cfgsync(
 /// Serves the files that `deployment` makes, until it is dropped. With a `token`, clients must send it.
 ///
 /// # Errors
-/// A token with characters that a header cannot have, or no token for an address other than loopback.
-/// To serve public files there, use [`cfgsync_core::serve_cfgsync`] with [`CfgsyncServerState::with_public_files`].
+/// A token with characters that a header cannot have, or no token for an address other than
+/// loopback.
+/// To serve public files there, use [`cfgsync_core::serve_cfgsync`] with
+/// [`CfgsyncServerState::with_public_files`].
 pub async fn serve_cfgsync<D>(
     listener: TcpListener,
     deployment: D,

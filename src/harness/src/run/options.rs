@@ -225,7 +225,8 @@ impl HarnessOptions {
         options.given_apps.clone_from(&options.run.apps);
         options.tags_are_from_command_line =
             matches.value_source("tags") == Some(ValueSource::CommandLine);
-        // clap would also count TRELLIS_RETRY as a conflict, which --repeat overrides like the file.
+        // clap would also count TRELLIS_RETRY as a conflict, which --repeat overrides like the
+        // file.
         if options.repeat.is_some()
             && matches.value_source("retry") == Some(ValueSource::CommandLine)
         {

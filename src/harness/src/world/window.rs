@@ -185,7 +185,8 @@ impl<T> Windows<T> {
 }
 
 impl<T> Entry<T> {
-    /// Whether it is an assertion with the request and the condition of `assertion`, on the same nodes.
+    /// Whether it is an assertion with the request and the condition of `assertion`, on the same
+    /// nodes.
     fn has_used_message_of(&self, assertion: &Self) -> bool {
         self.role == Role::Asks
             && self.request == assertion.request

@@ -29,7 +29,8 @@ pub(super) struct Target {
         default_value = "http://127.0.0.1:8090"
     )]
     url: NodeUrl,
-    /// The token of the operator, or for queries that of a tenant. Without it, a decision uses the token that a node on this machine has written into its storage folder.
+    /// The token of the operator, or for queries that of a tenant. Without it, a decision uses the
+    /// token that a node on this machine has written into its storage folder.
     #[arg(
         long,
         global = true,

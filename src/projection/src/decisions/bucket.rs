@@ -145,7 +145,8 @@ impl Bucket {
 
     /// Makes the source of this node that of the group, if the bucket has its announcement `key`.
     ///
-    /// A node of another deployment was never let in, so it has no announcement and changes nothing.
+    /// A node of another deployment was never let in, so it has no announcement and changes
+    /// nothing.
     pub(crate) async fn change_source(&self, key: &str) -> Result<(), StreamError> {
         let store = self.open_unchecked().await?;
         let format = get(&store, FORMAT_KEY).await?;

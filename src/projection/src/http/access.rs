@@ -23,7 +23,8 @@ pub(super) struct Access {
 }
 
 impl Access {
-    /// Uses the tokens of `settings`. Without any, and with one tenant only, everything but decisions is open.
+    /// Uses the tokens of `settings`. Without any, and with one tenant only, everything but
+    /// decisions is open.
     pub(super) fn new(settings: &Settings, generated: Option<&str>) -> Self {
         let tenants = settings.query_tokens.0.iter();
         let is_open = settings.query_tokens.0.is_empty() && !settings.multi_tenant;

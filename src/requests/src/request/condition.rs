@@ -83,8 +83,8 @@ impl Condition {
         }
     }
 
-    /// Whether it is `containing`, and its text is in an object within `found`, where that operator
-    /// does not search.
+    /// Whether the operator is `containing`, and the text is in an object within `found`, where
+    /// that operator does not search.
     pub(super) fn overlooks_text_in(&self, found: &Value) -> bool {
         match (&self.test, found) {
             (Test::Contains(_, text), Value::Object(_)) => has_text(&found.to_string(), text),
@@ -230,12 +230,13 @@ impl Condition {
         }
     }
 
-    /// Whether it holds exactly if its filter gives `true`, for a filter that gives a boolean.
+    /// Whether the condition holds exactly if its filter gives `true`, for a filter that gives a
+    /// boolean.
     pub(super) fn expects_true(&self) -> bool {
         matches!(self.test, Test::IsSet | Test::Equals(Value::Bool(true)))
     }
 
-    /// Whether it compares its value with `false`, `null`, 0 or an empty value.
+    /// Whether the condition compares its value with `false`, `null`, 0 or an empty value.
     pub(super) fn expects_nothing(&self) -> bool {
         matches!(&self.test, Test::Equals(expected) if !is_set(expected) || *expected == Value::Digits("0".to_owned()))
     }
@@ -250,7 +251,7 @@ impl Condition {
         matches!(self.test, Test::Exists | Test::IsSet | Test::Contains(..))
     }
 
-    /// Whether it looks for a part of its value, with `containing` or `matching`.
+    /// Whether the condition looks for a part of its value, with `containing` or `matching`.
     pub(super) fn is_search(&self) -> bool {
         matches!(self.test, Test::Contains(..) | Test::Matches(_))
     }

@@ -157,7 +157,8 @@ pub fn is_about_names(condition: &Condition) -> bool {
     results.contains(&Some(true)) && results.contains(&Some(false))
 }
 
-/// Whether a field of the type `bytes`, which the `json` of a message has as Base64, contains `text`.
+/// Whether a field of the type `bytes`, which the `json` of a message has as Base64, contains
+/// `text`.
 pub fn has_in_bytes(json: &str, text: &str) -> bool {
     json.split('"')
         .filter_map(|string| BASE64_STANDARD.decode(string).ok())

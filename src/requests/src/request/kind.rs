@@ -303,11 +303,13 @@ impl fmt::Debug for Body {
     }
 }
 
-/// Where the path of `admin:/health` begins. A recorded link may stand for it, as in `{{ location }}`.
+/// Where the path of `admin:/health` begins. A recorded link may stand for it, as in
+/// `{{ location }}`.
 fn path_start(target: &str) -> Option<usize> {
     let slash = target.find('/');
     let head = &target[..slash.unwrap_or(target.len())];
-    // A colon in a parameter after the link, as in `&digest=sha256:5f`, does not end the name of a port.
+    // A colon in a parameter after the link, as in `&digest=sha256:5f`, does not end the name of a
+    // port.
     if data::begins_with_value(head) && !head.ends_with(':') {
         return Some(0);
     }

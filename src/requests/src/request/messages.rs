@@ -126,7 +126,7 @@ impl Message {
         self
     }
 
-    /// Whether it is only a comment between server-sent events.
+    /// Whether the message is only a comment between server-sent events.
     pub fn is_comment(&self) -> bool {
         matches!(self.content, Content::Comment)
     }
@@ -146,7 +146,8 @@ impl Message {
         }
     }
 
-    /// A value takes many times the memory of its text, so it is only built for a step that reads it.
+    /// A value takes many times the memory of its text, so it is only built for a step that reads
+    /// it.
     fn value(&self) -> Value {
         self.json()
             .and_then(|json| json::read(json).ok())

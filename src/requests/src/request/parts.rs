@@ -70,7 +70,7 @@ impl Request {
         })
     }
 
-    /// The same request with the doc string of a step, which may have a media type.
+    /// Returns the request with the doc string of a step, which may have a media type.
     ///
     /// The doc string is a message for a stream that takes messages, and otherwise the body.
     #[doc(hidden)]

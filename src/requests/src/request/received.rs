@@ -31,18 +31,19 @@ const RPC_CHARS_MAX: usize = 200;
 /// An answer before it is parsed or filtered.
 #[derive(Clone)]
 pub struct Received {
-    /// Its value is not set yet.
+    /// The status and the text. The value is not set yet.
     pub answer: Answer,
     text_form: TextForm,
-    /// Whether a text is its own value. For the public API, lines such as `role:master` are a table.
+    /// Whether a text is its own value. For the public API, lines such as `role:master` are a
+    /// table.
     pub keeps_text: bool,
-    /// Whether it answers a redirect that was followed.
+    /// Whether a redirect was followed to get this response.
     pub was_redirected: bool,
     /// The target of a redirect with 307 or 308 that was not followed.
     pub location: Option<Url>,
     /// The path and the query that it answers, against which its links are resolved.
     pub target: Option<String>,
-    /// Those of a response.
+    /// The headers of a response.
     pub headers: HeaderMap,
     /// The status of a response, which an error of JSON-RPC does not replace.
     pub http_status: Option<StatusCode>,
@@ -58,9 +59,10 @@ pub struct Received {
     pub messages: Option<Messages>,
     /// How many messages an earlier step had read before the node restarted, or the call ended.
     pub outdated: Option<usize>,
-    /// The status with which the node has ended that stream. An error there leaves its messages readable.
+    /// The status with which the node has ended that stream. An error there leaves its messages
+    /// readable.
     pub last_status: Option<i32>,
-    /// Whether it has all of its body.
+    /// How much of the body has arrived.
     pub extent: Extent,
     is_declared_json: bool,
 }
@@ -188,7 +190,8 @@ impl Received {
         received
     }
 
-    /// The JSON that a driver reports, or the reason of its failure. The status is that of a command.
+    /// The JSON that a driver reports, or the reason of its failure. The status is that of a
+    /// command.
     pub fn of_driver(is_success: bool, text: String) -> Self {
         conceal_keys(&text);
         Self {
@@ -243,7 +246,8 @@ impl Received {
         }
     }
 
-    /// The answer to a call of JSON-RPC: its `result`, or a failure with the code of its `error` as the status.
+    /// The answer to a call of JSON-RPC: its `result`, or a failure with the code of its `error` as
+    /// the status.
     pub fn unwrap_rpc(mut self) -> Result<Self, RequestError> {
         match rpc::reply(self.body()) {
             Some(Reply::Result(result)) => {
@@ -287,12 +291,13 @@ impl Received {
         }
     }
 
-    /// Whether it is a success that `request` would accept, as far as that shows without building its value.
+    /// Whether it is a success that `request` would accept, as far as that shows without building
+    /// its value.
     pub fn is_plain_success(&self, request: &Request) -> bool {
         self.answer.is_success && request.filter.is_none() && !self.is_broken()
     }
 
-    /// Whether it is JSON that is damaged or cut off.
+    /// Whether the body is JSON that is damaged or cut off.
     pub fn is_broken(&self) -> bool {
         self.problem.is_some() || self.is_declared_json && is_broken_json(self.body())
     }
@@ -355,7 +360,8 @@ impl Received {
     }
 }
 
-/// Whether it begins a list or table that is invalid. Lines of JSON and words such as `OK` are text.
+/// Whether it begins a list or table that is invalid. Lines of JSON and words such as `OK` are
+/// text.
 fn is_broken_json(text: &str) -> bool {
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
     text.trim_start().starts_with(['{', '[']) && values.next().is_some_and(|it| it.is_err())

@@ -18,7 +18,7 @@ pub struct Streaming {
 }
 
 impl Request {
-    /// The same request, in which each form that `is_stream` accepts is a stream.
+    /// Turns each form of the request that `is_stream` accepts into a stream.
     #[doc(hidden)]
     #[must_use]
     pub fn into_stream(self, is_stream: fn(&Self) -> bool) -> Self {

@@ -21,7 +21,7 @@ pub(super) enum Entry {
     Rule(StubRule, Option<u64>),
     /// With the method and the target. Its bytes are the headers.
     Head(String, String),
-    /// Its bytes are a part of the body.
+    /// The bytes of this entry are a part of the body.
     Chunk(usize),
     /// The rest of the body is left out.
     Loss(usize, Loss),
@@ -32,7 +32,7 @@ pub(super) enum Entry {
     Garbled,
     /// A scenario has borrowed the stub. Requests count from here.
     Lent,
-    /// It has ended, and so have its rules.
+    /// The loan has ended, and so have its rules.
     Returned,
 }
 

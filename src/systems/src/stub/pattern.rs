@@ -68,7 +68,7 @@ impl Pattern {
             && self.parameters.iter().all(has_parameter)
     }
 
-    /// Whether it matches the requests of the pattern `other`, for which it tries two examples.
+    /// Whether this pattern matches the requests of `other`, judging by two examples.
     pub(super) fn covers(&self, other: &str) -> bool {
         let (method, target) = other.split_once(' ').unwrap_or_default();
         // Only a wildcard matches a star in an example, and only `**` matches both lengths.

@@ -113,7 +113,7 @@ impl Rule {
         self.uses.load(Ordering::Relaxed)
     }
 
-    /// Whether it is an error or a delay from a step, which no request has got yet.
+    /// Whether the rule is an error or a delay from a step, and no request has received it yet.
     fn is_unserved_fault(&self) -> bool {
         self.step.is_some() && self.written.is_fault() && self.uses() == 0
     }

@@ -28,7 +28,7 @@ impl Selector {
         })
     }
 
-    /// Whether it selects all requests that `other` selects.
+    /// Whether this selector matches all requests that `other` selects.
     pub(super) fn covers(&self, other: &Self) -> bool {
         let having = &self.written.having;
         (having.is_none() || *having == other.written.having)

@@ -38,7 +38,7 @@ impl Failure {
         Self::new(USAGE, text)
     }
 
-    /// The same failure with the exit code of an invalid option or file.
+    /// Gives the failure the exit code of an invalid option or file.
     pub(crate) fn into_usage(self) -> Self {
         Self {
             code: USAGE,

@@ -7,7 +7,7 @@ const TOOL: &str = r#"echo "first"" line"
 for frame in $(seq 300); do echo "    at frame $frame of a long trace"; done
 echo "last"" line"
 exit 3"#;
-/// Its log fills the end of a failure.
+/// A node whose log fills the end of a failure.
 const NODE: &str = "program = 'sh'\nargs = ['-c', 'seq 20; echo up; exec sleep 1000']";
 const COMMAND: &str = "sh {{ app.dir }}/tool.sh";
 

@@ -4,7 +4,8 @@ use test_support::trellis_command::TrellisCommand;
 
 use super::{SLEEPER, assert_steps, lists::has_postgres, trellis, with_file};
 
-/// A project whose application `mine` has these `fields`, and extends a file with the `base` fields.
+/// A project whose application `mine` has these `fields`, and extends a file with the `base`
+/// fields.
 fn extending(base: &str, fields: &str) -> TrellisCommand {
     let trellis = with_file(&format!("extends = 'base.toml'\n{fields}"));
     trellis.write("apps/base.toml", &format!("{SLEEPER}{base}"));

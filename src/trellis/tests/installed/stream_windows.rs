@@ -16,7 +16,8 @@ requests.moved = { request = 'GET /moved', stream = true }";
 const INCONCLUSIVE: &str = "kind: inconclusive";
 const VIOLATION: &str = "kind: violation";
 
-/// `POST /NAME` publishes an event of that type, except for `/nothing`. A stream begins with `hello`.
+/// `POST /NAME` publishes an event of that type, except for `/nothing`. A stream begins with
+/// `hello`.
 ///
 /// `FEED` in `steps` stands for the request of the stream.
 #[track_caller]

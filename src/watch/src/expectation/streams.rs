@@ -68,7 +68,8 @@ impl Expectation {
         }))
     }
 
-    /// Why a stream may lack the effects of the steps before the assertion, if it was opened too late.
+    /// Why a stream may lack the effects of the steps before the assertion, if it was opened too
+    /// late.
     pub fn doubt_of_opening(&self) -> Option<String> {
         let window = self.scope().window.as_ref()?;
         let calls = self.calls.lock();
@@ -234,7 +235,8 @@ impl Expectation {
         }
     }
 
-    /// Judges a stream that has ended with `error`. Its complete messages can still decide the result.
+    /// Judges a stream that has ended with `error`. Its complete messages can still decide the
+    /// result.
     pub(super) async fn judge_cut(
         &self,
         call: &Call,

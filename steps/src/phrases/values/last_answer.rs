@@ -169,10 +169,11 @@ pub(super) fn require_reading_before_absence(world: &mut TrellisWorld) {
     }
 }
 
-/// Lets the scenario fail with `failure`, unless a later step asserts the status of the last answer.
+/// Lets the scenario fail with `failure`, unless a later step asserts the status of the last
+/// answer.
 ///
 /// # Errors
-/// That failure, if the check has found no such step.
+/// Returns `failure` at once if the check has found no such step.
 pub(super) fn require_reading_of_status(
     world: &mut TrellisWorld,
     failure: StepError,

@@ -102,7 +102,8 @@ async fn close(world: &mut TrellisWorld, request: RequestText, node: NodeRef) ->
     };
     keep_exchange(world, &call, std::time::Duration::ZERO, Some(&response));
     let response = keep_answer(world, response).await;
-    // A step may close a failed stream only to open a new one, and then trusts none of its messages.
+    // A step may close a failed stream only to open a new one, and then trusts none of its
+    // messages.
     let step = world.attempt.steps.begun;
     let is_used = !response.is_list() || world.attempt.plan.read_answers.contains(&step);
     if !response.answer.is_success && is_used {

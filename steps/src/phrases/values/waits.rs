@@ -211,7 +211,10 @@ pub(super) async fn await_response(
         _ => error,
     })?;
     // Of several nodes, a later step would judge whichever has responded last.
-    let Some(response) = response.filter(|_| is_one_node) else {
+    if !is_one_node {
+        return Ok(passed);
+    }
+    let Some(response) = response else {
         return Ok(passed);
     };
     let rest = expectation.take_rest_of(&response);

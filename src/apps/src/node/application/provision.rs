@@ -401,7 +401,8 @@ async fn run(
     Ok(Some((name.clone(), value)))
 }
 
-/// Keeps the `output` of a failed command, and returns its first line, its errors and its last lines.
+/// Keeps the `output` of a failed command, and returns its first line, its errors and its last
+/// lines.
 fn excerpt(output: &str, runner: &InitRunner<'_>) -> String {
     let tail = runner.keep_output(output);
     let masked = readable::masked(output);

@@ -143,7 +143,8 @@ impl Call {
 
     /// Closes the stream of `request`, and returns all its messages. `None` if it is not open.
     ///
-    /// The messages prove no absence if an assertion has opened the stream only after `last_action`.
+    /// The messages prove no absence if an assertion has opened the stream only after
+    /// `last_action`.
     ///
     /// # Errors
     /// A request that cannot be rendered, or a filter that fails.
@@ -200,7 +201,7 @@ impl Call {
         ))
     }
 
-    /// Why its stream may lack the messages of `window`, if an assertion has opened it too late.
+    /// Why the stream may lack the messages of `window`, if an assertion has opened it too late.
     pub fn doubt_of_opening(&self, window: &Window) -> Option<String> {
         let stream = self.stream()?;
         let doubt = doubt_of(&Extent::Late(window.step.clone()))?;
@@ -283,7 +284,8 @@ impl Call {
         self.snapshot(Extent::Open, |all| all).await
     }
 
-    /// Like [`Call::so_far`], without the first `searched` messages, except for their last `overlap_bytes`.
+    /// Like [`Call::so_far`], without the first `searched` messages, except for their last
+    /// `overlap_bytes`.
     pub async fn since(
         &self,
         searched: usize,

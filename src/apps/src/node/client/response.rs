@@ -384,7 +384,8 @@ impl Response {
         Ok(part)
     }
 
-    /// Why the result of `condition` proves nothing, if it depends on data that is not in the answer.
+    /// Why the result of `condition` proves nothing, if it depends on data that is not in the
+    /// answer.
     fn doubt_of_undecoded(
         &self,
         condition: &Condition,
@@ -499,7 +500,8 @@ impl Response {
         }
     }
 
-    /// Refuses a field name from a `.proto` file, if the response has that field in its JSON spelling.
+    /// Refuses a field name from a `.proto` file, if the response has that field in its JSON
+    /// spelling.
     fn check_json_names(&self, value: &ValueRef) -> Result<(), RequestError> {
         let has_key = |name: &str| self.answer.text.contains(&format!("\"{name}\":"));
         let written = value.to_string();

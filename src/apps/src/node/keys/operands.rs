@@ -97,7 +97,9 @@ impl KeyClient {
         if matches!(call.action, Action::Poll { .. }) {
             operands = self.typed(operands, &request.templates());
         }
-        if let Some(input) = request.input().filter(|_| call.key != PROBE_KEY) {
+        if call.key != PROBE_KEY
+            && let Some(input) = request.input()
+        {
             self.note_statement(|| {
                 data::fill_text(
                     &template::render(input, &self.client.variables(&operands)).unwrap_or_default(),

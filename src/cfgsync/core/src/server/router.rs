@@ -27,7 +27,8 @@ use crate::{NodeArtifactsPayload, NodeRegistration, NotReady};
 
 /// The routes of cfgsync, for a server of your own. That server has to limit connections itself.
 ///
-/// The routes do not know the address of that server, so call [`CfgsyncServerState::check_address`] before you listen.
+/// The routes do not know the address of that server, so call [`CfgsyncServerState::check_address`]
+/// before you listen.
 pub fn build_cfgsync_router(state: CfgsyncServerState) -> Router {
     Router::new()
         .route("/register", post(register))

@@ -104,7 +104,7 @@ impl CfgsyncServerState {
         self
     }
 
-    /// The same source, whose files anyone may read. It needs no token, on any address.
+    /// Declares that anyone may read the files, so that the server needs no token on any address.
     pub fn with_public_files(mut self) -> Self {
         self.is_public = true;
         self
@@ -143,7 +143,8 @@ impl fmt::Debug for CfgsyncServerState {
 ///
 /// # Errors
 /// The listener has no address, or the token has characters that a header cannot have.
-/// An address other than loopback is an error too, unless `state` has a token or [public files](CfgsyncServerState::with_public_files).
+/// An address other than loopback is an error too, unless `state` has a token or
+/// [public files](CfgsyncServerState::with_public_files).
 ///
 /// # Cancel safety
 /// Dropping closes the listener, and closes each connection after its current request.

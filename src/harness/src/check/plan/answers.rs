@@ -47,7 +47,8 @@ impl Planner<'_> {
         self.plan.asserted_statuses.insert(self.answers.step);
     }
 
-    /// A step in Rust can run other steps, so it may read the last answer, or get one and read that.
+    /// A step in Rust can run other steps, so it may read the last answer, or get one and read
+    /// that.
     pub(super) fn follow_custom_step(&mut self) {
         let steps = [self.answers.step, self.step_number];
         self.plan.read_answers.extend(steps);

@@ -46,7 +46,7 @@ struct Credential {
 #[derive(Clone)]
 struct Name {
     text: Rc<str>,
-    /// Whether it names the credential itself, rather than something about a credential.
+    /// Whether the name means the credential itself, rather than something about a credential.
     is_exact: bool,
 }
 

@@ -1,7 +1,9 @@
 //! The parser of server-sent events (HTML standard, 9.2.6).
 //!
-//! A parser for browsers discards comments, unknown fields and events without data. A test may
-//! assert that the server never sent a text, so this parser keeps all of those.
+//! A crate such as `sse-core` follows the standard for browsers, and so discards comments, unknown
+//! fields, events without data and an unfinished last event. A test may assert that the server
+//! never sent a text, so Trellis has to keep all of those. Recovering them beside such a crate
+//! would take a second parser of the same lines.
 
 use super::{Content, EventFields, Message};
 use crate::request::received::escaped_utf8;

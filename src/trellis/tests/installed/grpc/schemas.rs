@@ -27,8 +27,8 @@ fn echoing(files: Vec<(&'static str, Vec<u8>)>) -> Node {
 }
 
 /// The descriptor of a file of the edition 2023 with these `features`. Its message `Item` has
-/// `int32 count = 1`, `repeated int32 sizes = 2`, `Item part = 3`, `map<string, Item> kinds = 4` and
-/// `Grade grade = 5`, and the first three have the features `of_fields`.
+/// `int32 count = 1`, `repeated int32 sizes = 2`, `Item part = 3`, `map<string, Item> kinds = 4`
+/// and `Grade grade = 5`, and the first three have the features `of_fields`.
 fn edition(features: &[Vec<u8>], of_fields: &[Vec<u8>]) -> Vec<u8> {
     const INT32: u64 = 5;
     const STRING: u64 = 9;
@@ -94,7 +94,8 @@ fn edition(features: &[Vec<u8>], of_fields: &[Vec<u8>]) -> Vec<u8> {
 fn the_features_of_an_edition_decide_how_fields_are_encoded() {
     let defaults = [integer(1, 1), integer(3, 1), integer(5, 1)];
     let changed = [integer(1, 2), integer(3, 2), integer(5, 2)];
-    // An explicit 0, a packed list and a message with a length; then no 0, single items and a group.
+    // An explicit 0, a packed list and a message with a length; then no 0, single items and a
+    // group.
     let with_defaults: &[u8] = &[0x08, 0, 0x12, 2, 4, 5, 0x1a, 0];
     let with_changes: &[u8] = &[0x10, 4, 0x10, 5, 0x1b, 0x1c];
     for (file, expected, has_count) in [

@@ -169,7 +169,7 @@ impl Node {
         );
     }
 
-    /// The same with these `settings` in the application file.
+    /// Like `check`, with these `settings` in the application file.
     #[track_caller]
     pub(super) fn check_with(&self, settings: &str, steps: &[&str], code: i32, parts: &[&str]) {
         let file = format!("image = 'none'\nports.grpc = 80\nready = ['run true']\n{settings}");

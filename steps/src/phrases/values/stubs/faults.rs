@@ -82,7 +82,8 @@ pub(super) fn watch_rules(
     Ok(step)
 }
 
-/// If `request` may set a rule on a stub, returns its form that makes the stub watch the effect of that rule.
+/// If `request` may set a rule on a stub, returns its form that makes the stub watch the effect of
+/// that rule.
 pub(in crate::phrases::values) fn as_rule_of_step(
     world: &mut TrellisWorld,
     client: &NodeClient,

@@ -1,7 +1,7 @@
 //! The error that a response reports, and the assertions that count as reading it.
 //!
-//! `{"id": 7, "error": "the payment has failed"}` has an id, but a scenario that only checks that id
-//! has overlooked a failure. So an error must be read by an assertion about the error itself.
+//! `{"id": 7, "error": "the payment has failed"}` has an id, but a scenario that only checks that
+//! id has overlooked a failure. So an error must be read by an assertion about the error itself.
 
 use trellis_requests::{
     Condition, Fields, RequestKind, ValueRef, has_text, is_outcome,
@@ -42,7 +42,8 @@ impl Response {
 
     /// Whether an assertion that has found `part` at `value` is about the error.
     ///
-    /// If Trellis only suspects an error, any assertion about the body shows that the user expects it.
+    /// If Trellis only suspects an error, any assertion about the body shows that the user expects
+    /// it.
     pub fn is_error_at(&self, value: &ValueRef, part: &Part) -> bool {
         let section = Section::of(value).unwrap_or(Section::Body);
         let pointer = value.pointer().unwrap_or_default();
@@ -68,7 +69,8 @@ impl Response {
 
     /// Whether an assertion with this `condition`, which has found `part`, is about the error.
     pub async fn is_error_asserted_by(&self, condition: &Condition, part: &Part) -> bool {
-        // `status != 404` says nothing about a 500, whereas `status < 500` accepts a 404 on purpose.
+        // `status != 404` says nothing about a 500, whereas `status < 500` accepts a 404 on
+        // purpose.
         let is_http = matches!(
             self.request.kind,
             RequestKind::Http { .. } | RequestKind::WebSocket { .. }
@@ -147,7 +149,8 @@ impl Response {
         }
     }
 
-    /// The fields of `value` that describe the error. `None` if the whole value does, as far as is known.
+    /// The fields of `value` that describe the error. `None` if the whole value does, as far as is
+    /// known.
     fn error_fields<'a>(&self, value: &'a Value) -> Option<Vec<&'a str>> {
         let names = || {
             value

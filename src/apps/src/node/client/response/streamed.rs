@@ -85,7 +85,7 @@ impl Response {
             .map_or(0, |all| all.count_before(window.start))
     }
 
-    /// Why its messages, which meet `condition`, do not show an effect of the steps in `window`.
+    /// Why the messages that meet `condition` do not show an effect of the steps in `window`.
     pub async fn doubt_of_window(&self, condition: &Condition, window: &Window) -> Option<String> {
         let older = self.count_before(window);
         (older > 0 && self.is_met_only_by_older(condition, older).await).then(|| {

@@ -126,7 +126,8 @@ async fn open_response(
     let mut keep_open = KeepOpen::Events;
     if own.stream.is_some() {
         keep_open = KeepOpen::Success;
-        // Many servers hold back compressed data until a buffer is full, which would delay messages.
+        // Many servers hold back compressed data until a buffer is full, which would delay
+        // messages.
         let identity = HeaderValue::from_static("identity");
         http.headers_mut()
             .entry(ACCEPT_ENCODING)

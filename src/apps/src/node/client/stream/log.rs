@@ -111,7 +111,8 @@ impl Log {
         self.close = Some(CloseStatus::Socket { code, reason });
     }
 
-    /// Notes the `end` of a gRPC call. If it `has_result`, that is the answer of a call without messages.
+    /// Notes the `end` of a gRPC call. If it `has_result`, that is the answer of a call without
+    /// messages.
     pub(super) fn close_call(&mut self, end: Box<Received>, has_result: bool) {
         self.add_metadata(&end.headers);
         // The body stays the list of the messages, so it has no place for the text of an error.
@@ -196,7 +197,8 @@ impl Log {
 
     /// The response, once its body is complete.
     pub(super) fn whole_response(&self) -> Received {
-        // A server may choose the media type of events before it fails, and then send an ordinary error.
+        // A server may choose the media type of events before it fails, and then send an ordinary
+        // error.
         if let Carrier::Http(status) = self.carrier
             && !status.is_success()
             && self.messages.is_empty()
