@@ -287,3 +287,28 @@ fn etcd_is_linearizable_and_its_watch_misses_nothing() {
     let run = trellis.call(&["test", "--app", "etcd-grpc", "--concurrency", "1"]);
     run.assert(0, &["3 passed"]);
 }
+
+#[test]
+fn etcd_is_called_and_watched_over_mutual_tls() {
+    if !has_etcd() {
+        return;
+    }
+    let trellis = trellis();
+    trellis.ok(&["init", "etcd-tls"]);
+    let proto = fs::read_to_string(format!("{}/etcd.proto", server::FOLDER)).unwrap();
+    trellis.write("apps/etcd.proto", &proto);
+    trellis.write(
+        "apps/secure.toml",
+        r#"extends = "etcd-tls.toml"
+        protos = ["etcd.proto"]
+        [requests]
+        changes = { request = "grpc etcdserverpb.Watch/Watch", body = '{"create": {"key": "YQ=="}}' }
+        put = { request = "grpc etcdserverpb.KV/Put", body = '{"key": "YQ==", "value": "Yg=="}' }"#,
+    );
+    let steps = r#"Given the application is "secure"
+        And a cluster of 1 node
+        And NODE_1 answers changes with /0/created = true within 30 seconds
+        When I send put to NODE_1
+        Then NODE_1 answers changes with /1/events/0/kv/value = "Yg==" within 30 seconds"#;
+    assert_steps(&trellis, steps, 0, &["1 passed"]);
+}
