@@ -46,8 +46,7 @@ impl ClusterFolder {
             );
             return Err(occupied).at(&root);
         }
-        let marker = root.join(MARKER);
-        fs::write(&marker, run.as_str()).at(&marker)?;
+        mark(&root, run)?;
         let alias = make_alias(&root)
             .inspect_err(|error| {
                 let folder = root.display();
@@ -71,6 +70,12 @@ impl ClusterFolder {
     pub(crate) fn copies(&self) -> PathBuf {
         self.root.join("copies")
     }
+}
+
+/// Writes the marker file, which allows [`remove_marked`] to remove the folder `root`.
+pub(crate) fn mark(root: &Path, run: &RunId) -> Result<(), FileError> {
+    let marker = root.join(MARKER);
+    fs::write(&marker, run.as_str()).at(&marker)
 }
 
 /// Creates the alias. Its name is recorded in the folder first, so that it can always be found.

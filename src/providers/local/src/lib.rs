@@ -33,6 +33,8 @@ mod sandbox;
 mod segments;
 mod spawner;
 mod survivors;
+mod workspace;
 
 pub use config::LocalConfig;
 pub use deployer::LocalDeployer;
+pub use workspace::Workspace;

@@ -95,6 +95,11 @@ impl Watched {
         let pid = self.process.pid;
         let others = tokio::task::spawn_blocking(move || wait_for_others(pid, OTHERS_END_WITHIN));
         others.await.map_err(std::io::Error::other)?;
+        self.collect()
+    }
+
+    /// Reaps the ended leader. The rest of its group is killed, but may not have ended yet.
+    pub(crate) fn collect(&mut self) -> std::io::Result<ExitStatus> {
         self.tether = None;
         let mut leader = self.process.leader.lock();
         let collected = self.child.try_wait();

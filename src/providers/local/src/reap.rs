@@ -10,7 +10,7 @@ use trellis_domain::RunId;
 use crate::{errors::BACKEND, folder::remove_marked, label::Label, survivors};
 
 /// The deadline for all processes to end.
-const ENDED_WITHIN: Duration = Duration::from_secs(10);
+pub(crate) const ENDED_WITHIN: Duration = Duration::from_secs(10);
 
 /// The kinds of ledger entries.
 pub(crate) const PROCESSES: &str = "processes";
