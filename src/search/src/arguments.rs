@@ -20,7 +20,7 @@ use crate::choice::Choice;
 /// With --app, it needs no feature, and runs the standard scenarios for the `[promises]` of that application.
 /// The result is a feature without random steps, beside the original, with the command that runs it. Ctrl-C keeps the best one so far.
 ///
-/// Exit code: 0 no failure was found, 1 one was found, 2 the scenario cannot be explored, 130 interrupted.
+/// Exit code: 0 no failure was found, 1 one was found, 2 there is no verdict, as when some crash points were never tried, 130 interrupted.
 #[derive(Debug, Clone, Args)]
 #[command(verbatim_doc_comment)]
 pub struct Arguments {

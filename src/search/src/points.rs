@@ -490,7 +490,7 @@ impl Strategy for Points<'_> {
         Ok(Conclusion {
             covered: format!("{}; they cover {points}{rest}", points.of_runs(runs)),
             points,
-            futility: coverage.futility().map(str::to_owned),
+            futility: coverage.futility(!self.trials.arguments.resume.is_empty()),
         })
     }
 }

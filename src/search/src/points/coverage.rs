@@ -129,23 +129,27 @@ impl Coverage {
         }
     }
 
-    /// Why it says nothing about the system, if it covers almost nothing.
-    pub(super) fn futility(&self) -> Option<&'static str> {
+    /// Why the search has no verdict. A search that `will_continue` may leave points for later.
+    pub(super) fn futility(&self, will_continue: bool) -> Option<String> {
         let passed = with_state(&self.0, State::Passed);
         if with_state(&self.0, State::NotReached) > MISSED_PER_PASSED_MAX * passed {
             return Some(
-                "most points were not reached, so the calls or their paths differ between runs; let the clients repeat their work, or make the random step longer",
+                "most points were not reached, so the calls or their paths differ between runs; let the clients repeat their work, or make the random step longer".to_owned(),
             );
         }
         let has_no_result = |it: &Point| it.trials > 0 && it.outcome == State::NotTried;
         if passed == 0 && self.0.iter().any(has_no_result) {
             return Some(
-                "no point was covered, because trials had no result; their runs say why, for example that a failing disk had no sync to fail; --resume tries further points",
+                "no point was covered, because trials had no result; their runs say why, for example that a failing disk had no sync to fail; --resume tries further points".to_owned(),
             );
         }
-        (100 * passed < self.count()).then_some(
-            "the time was too short for even 1 % of the points; allow more with --for, or continue with --resume",
-        )
+        let untried = self.0.iter().filter(|it| it.trials == 0).count();
+        (untried > 0 && !will_continue).then(|| {
+            format!(
+                "the time was too short to try {untried} of {}; allow more with --for, or spread the search over several runs with --resume FOLDER",
+                counted(self.count(), "point")
+            )
+        })
     }
 
     /// Replaces its file in `folder`, and returns that.
@@ -239,20 +243,38 @@ fn with_state(points: &[Point], state: State) -> usize {
 mod tests {
     use super::*;
 
+    fn point(outcome: State, trials: usize) -> Point {
+        Point {
+            node: "NODE_1".to_owned(),
+            phase: Phase::Workload,
+            side: "before",
+            call: FileCall::Writes,
+            path: "data".to_owned(),
+            outcome,
+            trials,
+        }
+    }
+
     #[test]
     fn more_time_is_no_advice_for_trials_without_a_result() {
         for (trials, advice) in [(0, "--for"), (2, "had no result")] {
-            let point = Point {
-                node: "NODE_1".to_owned(),
-                phase: Phase::Workload,
-                side: "before",
-                call: FileCall::Writes,
-                path: "data".to_owned(),
-                outcome: State::NotTried,
-                trials,
-            };
-            let futility = Coverage(vec![point]).futility().unwrap();
+            let coverage = Coverage(vec![point(State::NotTried, trials)]);
+            let futility = coverage.futility(false).unwrap();
             assert!(futility.contains(advice), "{futility}");
         }
+    }
+
+    #[test]
+    fn one_untried_point_prevents_a_verdict_unless_the_search_will_continue() {
+        let mut coverage = Coverage((0..200).map(|_| point(State::Passed, 1)).collect());
+        assert_eq!(coverage.futility(false), None);
+        coverage.0.push(point(State::NotTried, 0));
+        assert!(
+            coverage
+                .futility(false)
+                .unwrap()
+                .contains("1 of 201 points")
+        );
+        assert_eq!(coverage.futility(true), None);
     }
 }

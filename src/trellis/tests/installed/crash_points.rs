@@ -235,7 +235,12 @@ fn writes_that_a_node_loads_late_are_no_finding() {
         And I write 3 keys
         Then no acknowledged write is lost",
         );
-        let limits = ["--for=1s", "--shrink-for=1s", "--confirm=1"];
+        let limits = [
+            "--for=1s",
+            "--resume=table",
+            "--shrink-for=1s",
+            "--confirm=1",
+        ];
         let printed = trellis.call(&[&SEARCH[..], &limits].concat());
         printed.assert(0, &["late, not lost", "no failure in"]);
         assert!(!trellis.path("features/a-shrunk.feature").exists());
@@ -300,7 +305,8 @@ fn a_bug_that_only_followers_have_is_found_and_the_correct_store_is_clean() {
             And I stop writing
             Then every node has every acknowledged write within 3 seconds",
         );
-        let printed = trellis.call(&[&SEARCH[..], &["--for=30s", "--confirm=1"]].concat());
+        let printed =
+            trellis.call(&[&SEARCH[..], &["--for=30s", "--resume=table", "--confirm=1"]].concat());
         (trellis, printed)
     };
     let (_, clean) = search("none");

@@ -207,7 +207,9 @@ fn the_last_line_has_the_states_that_are_left_and_the_faults_that_none_has_had()
     let faults = KILLS.replace("kills", "kills and failing disks");
     trellis.write_scenario(&format!("{ONE_NODE}\n{faults}\nThen NODE_1 is running"));
 
-    let printed = explore(&trellis, "--during progress --for 0s -j1");
+    let unfinished = explore(&trellis, "--during progress --for 0s -j1");
+    unfinished.assert(2, &["the time was too short to try", "--resume FOLDER"]);
+    let printed = explore(&trellis, "--during progress --for 0s -j1 --resume table");
 
     printed.assert(
         0,
@@ -290,7 +292,7 @@ fn a_node_whose_states_cannot_be_saved_keeps_its_trials() {
         trellis.write_scenario(&format!(
             "{ONE_NODE}\nAnd {step}\n{KILLS}\nThen NODE_1 is running"
         ));
-        let printed = explore(&trellis, "--during progress --for 0s -j1");
+        let printed = explore(&trellis, "--during progress --for 0s -j1 --resume table");
         printed.assert(0, &["needs a trial of its own", reason, "no failure in"]);
         assert!(!printed.err.contains(" states"), "{}", printed.err);
     }
@@ -320,7 +322,7 @@ fn the_clients_of_a_history_return_to_each_state() {
         ));
         // A search writes beside its feature.
         fs::set_permissions(trellis.path("features"), Permissions::from_mode(0o777)).unwrap();
-        explore(&trellis, "--for 8s").assert(0, &[" states, ", "no failure in"]);
+        explore(&trellis, "--for 8s --resume table").assert(0, &[" states, ", "no failure in"]);
     }
 }
 

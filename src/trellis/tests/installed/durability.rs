@@ -219,10 +219,18 @@ fn safe_settings_survive_a_search_of_their_crash_points() {
         let feature = format!("explore/{system}.feature");
         copy(&trellis, &format!("apps/{system}.toml"));
         copy(&trellis, &feature);
-        // A verdict needs 1 % of the points, of which PostgreSQL has ten times as many as the others.
+        // PostgreSQL has ten times as many points as the others.
         let seconds = if system == "postgres" { 60 } else { 20 };
         let time = format!("--for={}s", seconds * rounds());
-        let search = ["explore", &feature, "--crash-points", "--seed=1", &time];
+        let table = format!("--resume=table-of-{system}");
+        let search = [
+            "explore",
+            &feature,
+            "--crash-points",
+            "--seed=1",
+            &time,
+            &table,
+        ];
         call_with_own_programs(&trellis, &search).assert(0, &["no failure in"]);
     }
 }
@@ -236,9 +244,10 @@ fn safe_settings_of_sqlite_keep_its_promises_in_both_modes() {
     trellis.ok(&["init", "sqlite"]);
     let wal = "extends = 'sqlite.toml'\nvalues = { journal_mode = 'WAL', synchronous = 'FULL' }";
     trellis.write("apps/wal.toml", wal);
-    for app in ["--app=sqlite", "--app=wal"] {
+    for app in ["sqlite", "wal"] {
         let time = format!("--for={}s", 30 * rounds());
-        let printed = trellis.call(&["explore", app, "--seed=1", &time]);
+        let table = format!("--resume=table-of-{app}");
+        let printed = trellis.call(&["explore", "--app", app, "--seed=1", &time, &table]);
         printed.assert(0, &["no failure in 5 scenarios"]);
     }
 }

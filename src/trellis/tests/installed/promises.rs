@@ -163,7 +163,10 @@ fn the_crash_points_of_a_request_come_first_and_a_known_one_is_skipped() {
         "a.feature",
         &only_scenarios(&trellis, &["Crash points during POST /compact"]),
     );
-    let printed = explore(&trellis, "a.feature --all --only old --for 0s");
+    let printed = explore(
+        &trellis,
+        "a.feature --all --only old --for 0s --resume table",
+    );
     printed.assert(
         0,
         &[

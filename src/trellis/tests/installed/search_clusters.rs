@@ -53,7 +53,7 @@ fn slowly_the_disk_of_the_victim_decides_at_a_crash_point() {
     if !is_runnable() {
         return;
     }
-    let first = "--crash-points --for 0s --only";
+    let first = "--crash-points --for 0s --resume table --only";
     let found = [
         "a lost write",
         "beside a lagging peer",
@@ -271,7 +271,7 @@ fn slowly_the_clients_work_again_during_the_second_start() {
         And the history is linearizable
         When I kill NODE_1",
     );
-    let options = format!("features/a.feature --crash-points --for 0s {BRIEFLY}");
+    let options = format!("features/a.feature --crash-points --for 0s --resume table {BRIEFLY}");
     explore(&trellis, &options).assert(0, &["no failure in 1 trial"]);
 }
 
