@@ -215,7 +215,11 @@ fn async_traits_use_the_attribute_that_compiles_faster() {
 #[test]
 fn programs_do_not_panic_when_their_output_is_closed() {
     let tests = ["tests", "tests.rs", "benches", "simulation.rs"];
-    let is_test = |file: &Path| file.iter().any(|part| tests.iter().any(|it| part == *it));
+    let is_test = |file: &Path| {
+        // This function runs in the user's tests, whose runner captures only those macros.
+        file == "src/trellis/src/crash_test.rs"
+            || file.iter().any(|part| tests.iter().any(|it| part == *it))
+    };
     for file in rust_files(ALL).filter(|file| !is_test(file)) {
         assert_absent(&file, &["println!(", "print!("], "use writeln!");
         let text = read(&file);

@@ -348,6 +348,8 @@ pub(crate) const ALLOWED: &[(&str, &[&str])] = &[
             "trellis-domain",
             "trellis-gherkin",
             "trellis-harness",
+            // For the private folder and the processes of a crash test.
+            "trellis-local",
             "trellis-os",
             "trellis-report",
             "trellis-runtime",

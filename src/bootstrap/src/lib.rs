@@ -103,9 +103,9 @@ pub use trellis_network::NetworkControl;
 
 /// The supervisor of a node, and the terms of its requests.
 pub use trellis_supervisor::{
-    Aftermath, CallCount, CrashPoint, FileCall, Loss, Moment, PastCalls, PointAction, Recorded,
-    Recording, Restored, Scope, State, States, Supervisor, SupervisorError, Syncs,
-    check as check_supervisor,
+    Aftermath, CallCount, CommandScope, CrashPoint, FileCall, FileContent, Loss, Moment,
+    OutsideChanges, PastCalls, PointAction, Recorded, Recording, Restored, Scope, State, States,
+    Supervisor, SupervisorError, Syncs, Undone, check as check_supervisor,
 };
 
 /// For [`delegate_application!`].

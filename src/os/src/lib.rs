@@ -11,6 +11,8 @@ mod mounts;
 mod open_files;
 mod orphans;
 pub mod own_process;
+#[cfg_attr(not(target_os = "linux"), path = "no_private_view.rs")]
+mod private_view;
 mod remove;
 mod replace;
 mod signals;
@@ -22,9 +24,10 @@ mod watchdog;
 use std::{env, sync::LazyLock};
 
 #[cfg(target_os = "linux")]
-pub use mounts::{OwnMounts, substitute};
+pub use mounts::OwnMounts;
 pub use open_files::is_being_written;
 pub use orphans::{adopt_orphans, children, descendants, reap};
+pub use private_view::{PrivateView, ViewOptions};
 pub use remove::remove_all;
 pub use replace::replace_file;
 pub use signals::on_signals;
@@ -47,16 +50,6 @@ pub const WHY_PORTABLE: &str = if cfg!(target_os = "linux") {
 
 /// What to do if the system refuses namespaces.
 pub const ALLOW_NAMESPACES: &str = "allow unprivileged user namespaces (on Ubuntu: `sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0`; in a container: `--security-opt seccomp=unconfined --security-opt apparmor=unconfined`)";
-
-/// Only Linux has mounts for one process.
-#[cfg(not(target_os = "linux"))]
-pub fn substitute(
-    _: &mut std::process::Command,
-    _: &[[&std::path::Path; 2]],
-    _: &std::path::Path,
-) -> std::io::Result<()> {
-    Err(std::io::ErrorKind::Unsupported.into())
-}
 
 /// The name and release of the kernel.
 pub fn kernel() -> String {

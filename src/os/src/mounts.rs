@@ -1,17 +1,11 @@
 //! Gives a process mounts of its own, without root.
 
-use std::{
-    ffi::{CStr, CString},
-    io,
-    os::unix::{ffi::OsStrExt as _, process::CommandExt as _},
-    path::Path,
-    process::Command,
-};
+use std::{ffi::CStr, io};
 
 use rustix::{
     fs::{Mode, OFlags, open},
-    mount::{MountPropagationFlags, mount_bind_recursive, mount_change},
-    process::{chdir, getegid, geteuid},
+    mount::{MountPropagationFlags, mount_change},
+    process::{getegid, geteuid},
     thread::{UnshareFlags, unshare_unsafe},
 };
 
@@ -51,31 +45,7 @@ impl OwnMounts {
     }
 }
 
-/// Lets the process of `command` see the first path of each of the `pairs` in place of the second, and starts it in `folder`.
-pub fn substitute(command: &mut Command, pairs: &[[&Path; 2]], folder: &Path) -> io::Result<()> {
-    let c_string = |path: &Path| CString::new(path.as_os_str().as_bytes());
-    let pairs = pairs
-        .iter()
-        .map(|[own, seen]| Ok([c_string(own)?, c_string(seen)?]));
-    let pairs: Vec<[CString; 2]> = pairs.collect::<io::Result<_>>()?;
-    let folder = c_string(folder)?;
-    let mounts = OwnMounts::default();
-    let enter = move || {
-        mounts.enter()?;
-        for [own, seen] in &pairs {
-            mount_bind_recursive(own.as_c_str(), seen.as_c_str())?;
-        }
-        Ok(chdir(folder.as_c_str())?)
-    };
-    #[expect(unsafe_code, reason = "only the child may enter the namespace")]
-    // SAFETY: the closure makes only system calls: it takes no lock and allocates nothing.
-    unsafe {
-        command.pre_exec(enter);
-    }
-    Ok(())
-}
-
-fn unshare(kinds: UnshareFlags) -> io::Result<()> {
+pub(crate) fn unshare(kinds: UnshareFlags) -> io::Result<()> {
     #[expect(unsafe_code, reason = "rustix has no safe function for namespaces")]
     // SAFETY: only unsharing the table of descriptors is unsafe, and no caller asks for that.
     Ok(unsafe { unshare_unsafe(kinds) }?)

@@ -5,7 +5,8 @@
 use std::{collections::HashMap, iter, time::Duration};
 
 use quick_junit::{
-    NonSuccessKind::Failure, Report, TestCase, TestCaseStatus, TestRerun, TestSuite, XmlString,
+    NonSuccessKind::{self, Failure},
+    Report, TestCase, TestCaseStatus, TestRerun, TestSuite, XmlString,
 };
 
 use crate::{
@@ -26,6 +27,51 @@ pub(crate) fn document(results: &RunResults) -> String {
         report.add_test_suite(suite);
     }
     report.set_time(report.test_suites.iter().filter_map(|it| it.time).sum());
+    report.to_string().expect("writing to memory cannot fail")
+}
+
+/// The result of a test case that is not a scenario, with the text that explains it.
+#[derive(Debug, Clone, Copy)]
+pub enum CaseResult<'a> {
+    /// The test has passed.
+    Passed,
+    /// The test has found a failure.
+    Failed(&'a str),
+    /// The test could not tell.
+    Error(&'a str),
+    /// The test has not run to its end.
+    Skipped(&'a str),
+}
+
+/// A document with one test suite, for a command that runs no scenarios.
+pub fn plain_junit<'a>(
+    name: &str,
+    took: Duration,
+    cases: impl Iterator<Item = (String, CaseResult<'a>)>,
+) -> String {
+    let name = attribute(&readable::masked(name));
+    let mut suite = TestSuite::new(name.clone());
+    for (title, result) in cases {
+        let (mut status, details) = match result {
+            CaseResult::Passed => (TestCaseStatus::success(), ""),
+            CaseResult::Failed(details) => (TestCaseStatus::non_success(Failure), details),
+            CaseResult::Error(details) => {
+                (TestCaseStatus::non_success(NonSuccessKind::Error), details)
+            }
+            CaseResult::Skipped(details) => (TestCaseStatus::skipped(), details),
+        };
+        // A success ignores these.
+        let details = readable::masked(details);
+        status
+            .set_message(attribute(&one_line(&details)))
+            .set_description(text(&details));
+        let mut case = TestCase::new(attribute(&title), status);
+        case.set_classname(name.clone());
+        suite.add_test_case(case);
+    }
+    suite.set_time(took);
+    let mut report = Report::new(name);
+    report.add_test_suite(suite).set_time(took);
     report.to_string().expect("writing to memory cannot fail")
 }
 

@@ -2,6 +2,7 @@
 //!
 //! `trellis-harness` decides when a scenario fails and what is collected from its cluster.
 
+mod bug_report;
 mod cucumber_json;
 mod event;
 mod event_log;
@@ -21,6 +22,7 @@ mod table;
 mod version;
 mod wall_time;
 
+pub use bug_report::{BugReport, has_unmaskable_secret, looks_private};
 pub use event::{
     Attempt, ClusterEvent, EVENTS_VERSION, Event, Exchange, FinishedStep, Hook, LinkRecord,
     OperationRecord, Reason, RecordedEvent, SelectedFeature, SelectedScenario, Status,
@@ -36,6 +38,7 @@ pub use folder::{
     masking::{has_secret_below, mask_below},
 };
 pub use history::{AttemptHistory, History, Span};
+pub use junit::{CaseResult, plain_junit};
 pub use log_excerpt::LogExcerpt;
 pub use messages::write_messages;
 pub use page::{PageError, write_page};

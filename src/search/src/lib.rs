@@ -1,4 +1,4 @@
-//! The searches of `trellis explore` and `trellis crash-test`. Only those commands use this crate, which can change in any release.
+//! The searches of `trellis explore` and `trellis crash-test`. Only the crate `trellis` uses this one, which can change in any release.
 //!
 //! A strategy, of `seeds` or of crash `points`, chooses trials. The loop in `search` runs each as a call of `trellis test`, or as the check of a saved state, and enters its outcome into the `table`.
 //! In the end, the first failure of each symptom is shrunk. A `series` does all that for each scenario of a feature, such as the `standard` one.
@@ -9,6 +9,7 @@ mod choice;
 mod crash_test;
 mod error;
 mod findings;
+mod order;
 mod outages;
 mod plan;
 mod points;
@@ -34,7 +35,7 @@ use trellis_settings::RunSettings;
 
 pub use self::{
     arguments::Arguments,
-    crash_test::{CrashTest, crash_test},
+    crash_test::{CrashFault, CrashTest, crash_test},
     error::SearchError,
 };
 use self::{
@@ -53,7 +54,9 @@ use self::{
 pub struct Surroundings {
     /// The folder of all runs.
     pub out: PathBuf,
-    /// The folder with the run ledgers, if the command line names it.
+    /// The folder with the run ledgers.
+    pub state_folder: PathBuf,
+    /// The same folder, if the command line names it.
     pub state: Option<PathBuf>,
     /// The file of settings, likewise.
     pub config: Option<PathBuf>,

@@ -29,12 +29,12 @@ pub(crate) enum Pending {
     Describe(u64),
 }
 
-/// Whether only a node with an id of its own is stopped at `call`.
-pub(crate) fn intercepts(call: &Call) -> bool {
-    match Operation::of(call) {
-        Some(Operation::Open {
-            creates, truncates, ..
-        }) => !creates && !truncates,
+/// Whether `call`, which is decoded as `operation`, matters only to a node with an id of its own.
+pub(crate) fn intercepts(call: &Call, operation: Option<&Operation>) -> bool {
+    match operation {
+        Some(Operation::Open { flags, .. }) => {
+            flags & (libc::O_ACCMODE | libc::O_CREAT | libc::O_TRUNC) == 0
+        }
         _ => call.is_native && call.number == call::FSTATFS,
     }
 }
@@ -46,7 +46,7 @@ impl BootId {
 
     /// At the entry of a call that it [`intercepts`]. A process whose memory cannot be read sees the id of the machine.
     pub(crate) fn enter(self, tracee: Tracee, call: &Call) -> Option<Pending> {
-        let Some(Operation::Open { path, .. }) = Operation::of(call) else {
+        let Some(Operation::Open { path, flags }) = Operation::read(tracee, call) else {
             let name = fs::read_link(tracee.descriptor(call.int(0))).ok()?;
             let name = name.to_str()?.strip_prefix(REPLACEMENT)?;
             let is_replacement = name.ends_with("boot_id (deleted)");
@@ -55,7 +55,6 @@ impl BootId {
         if path.absolute(tracee).ok()?? != Path::new(FILE) {
             return None;
         }
-        let flags = call.int(if call.number == call::OPEN { 1 } else { 2 });
         let closes = u64::from(flags & libc::O_CLOEXEC != 0) * u64::from(libc::MFD_CLOEXEC);
         let changes = [
             (Register::Number, call::MEMFD_CREATE.into()),

@@ -18,13 +18,14 @@ mod log;
 mod mapped;
 mod operation;
 mod outcome;
+mod outside;
 mod rollback;
 mod rules;
 mod states;
 mod trail;
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeSet, HashMap, HashSet},
     io, mem,
     path::{Path, PathBuf},
     time::{Duration, Instant},
@@ -33,10 +34,11 @@ use std::{
 pub(crate) use self::{
     changes::index,
     cut::Cut,
-    files::{FileId, Place, in_data, link_to},
+    files::{FileId, Place, hold, in_data, link_to, open_held},
     folders::NameChange,
     inspect::Inspected,
     operation::Operation,
+    outside::OutsideCall,
     rollback::Rollback,
     rules::{Pending, SyncCall},
 };
@@ -47,7 +49,9 @@ use self::{
     log::Log,
     trail::Trail,
 };
-use crate::{Loss, Scope, SupervisorError, Undone, error::During as _, tracee::Tracee};
+use crate::{
+    Loss, OutsideChanges, Scope, SupervisorError, Undone, error::During as _, tracee::Tracee,
+};
 
 /// Linux writes back what has been dirty for so long, with its default settings.
 const WRITTEN_BACK_AFTER: Duration = Duration::from_secs(30);
@@ -71,10 +75,12 @@ pub(crate) struct Disk {
     writes: Writes,
     /// The files that have had a shared mapping.
     pub(crate) mapped: HashSet<FileId>,
-    /// Whether one of them could be written through it.
-    pub(crate) has_writable_mapping: bool,
+    /// The names of those that could be written through it.
+    pub(crate) writable_mappings: BTreeSet<PathBuf>,
     /// The files with the output of the node.
     outputs: HashSet<FileId>,
+    /// What a command has done outside its folder.
+    outside: OutsideChanges,
     /// Why the log may lack a sync.
     doubt: Option<SupervisorError>,
 }
@@ -102,8 +108,9 @@ impl Disk {
             next_writeback: Instant::now(),
             writes: Writes::default(),
             mapped: HashSet::new(),
-            has_writable_mapping: false,
+            writable_mappings: BTreeSet::new(),
             outputs: HashSet::new(),
+            outside: OutsideChanges::default(),
             doubt: None,
         }
     }

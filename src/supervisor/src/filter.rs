@@ -13,10 +13,9 @@ use crate::{
 };
 
 /// Calls that would change files out of the supervisor's sight, with their names. It fails them with `ENOSYS`, unless a node that keeps its power may need them.
-pub(crate) const REFUSED: [(u32, &str); 3] = [
+pub(crate) const REFUSED: [(u32, &str); 2] = [
     (call::IO_URING_SETUP, "io_uring_setup"),
     (call::IO_SETUP, "io_setup"),
-    (call::OPENAT2, "openat2"),
 ];
 
 /// These cause a [notification](crate::notification) in place of a stop, unless they have the mark.
@@ -33,7 +32,8 @@ pub(crate) const MARKED_ARGUMENT: u32 = 5;
 /// A call that has it by chance is only slower.
 pub(crate) const MARK: u32 = 0x7e11_15a7;
 
-const OTHER_DISK_CALLS: [u32; 22] = [
+const OTHER_DISK_CALLS: [u32; 23] = [
+    call::OPENAT2,
     call::PWRITEV2,
     call::SYNC,
     call::SYNCFS,
@@ -71,6 +71,10 @@ pub(crate) fn compile(scope: &Scope, notifies: bool, has_boot_id: bool) -> Vec<s
         rules.extend(disk_rules(notifies));
         // Any call of a 32-bit interface may be a sync.
         foreign = SECCOMP_RET_TRACE;
+    }
+    if scope.command.is_some() {
+        // Its private view may refuse to open a file for writing.
+        rules.extend(open_rules([libc::O_WRONLY, libc::O_RDWR]));
     }
     if has_boot_id {
         rules.extend(boot_rules());
@@ -116,11 +120,18 @@ fn disk_rules(notifies: bool) -> Vec<Rule> {
         trace(call::MMAP, &[shared_file]),
         trace(call::MPROTECT, &[has(2, libc::PROT_WRITE)]),
     ]);
-    for flag in [libc::O_CREAT, libc::O_TRUNC] {
-        rules.push(trace(call::OPEN, &[has(1, flag)]));
-        rules.push(trace(call::OPENAT, &[has(2, flag)]));
-    }
+    rules.extend(open_rules([libc::O_CREAT, libc::O_TRUNC]));
     rules
+}
+
+/// Selects the calls that open a file with one of these `flags`.
+fn open_rules(flags: [i32; 2]) -> impl Iterator<Item = Rule> {
+    flags.into_iter().flat_map(|flag| {
+        [
+            trace(call::OPEN, &[has(1, flag)]),
+            trace(call::OPENAT, &[has(2, flag)]),
+        ]
+    })
 }
 
 fn boot_rules() -> [Rule; 3] {

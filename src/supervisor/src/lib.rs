@@ -70,11 +70,14 @@ mod tracer;
 pub use container::ContainerRole;
 pub use error::SupervisorError;
 pub use model::{
-    BlindSpots, CallCount, ClockReport, CrashPoint, FileCall, Loss, PointAction, Scope, Syncs,
-    Undone, UndoneFile, UnsyncedRanges,
+    BlindSpots, CallCount, ClockReport, CommandScope, CrashPoint, FileCall, Loss, PointAction,
+    Scope, Syncs, Undone, UndoneFile, UnsyncedRanges,
 };
 pub use past::PastCalls;
 pub use platform::check;
-pub use states::{Aftermath, Moment, Recorded, Recording, Restored, State};
+pub use states::{
+    Aftermath, Crossing, FileChange, FileContent, Moment, OutsideChanges, Recorded, Recording,
+    Restored, State,
+};
 pub use supervisor::Supervisor;
 pub use supervisor::states::States;

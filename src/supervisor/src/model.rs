@@ -9,14 +9,26 @@ use serde::{Deserialize, Serialize};
 pub struct Scope {
     /// The data folder as the node sees it, for power loss and sync faults. It need not exist yet.
     pub data: Option<PathBuf>,
-    /// The folder that is mounted over the data folder for the node, if the node is a single command. States are then those of this folder.
-    pub copy: Option<PathBuf>,
+    /// Set if the node is a single command, which runs on a copy of the data folder.
+    pub command: Option<CommandScope>,
     /// Whether the parent of the data folder belongs to the node, so that it has crash points and disk faults too.
     pub has_home: bool,
     /// Whether the wall clock can be set.
     pub clock: bool,
     /// Whether no power loss will follow. The contents of files are then not followed, which is faster, and the node may use AIO and `io_uring`.
     pub keeps_power: bool,
+}
+
+/// The folders of a command that runs in a private view of the file system.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CommandScope {
+    /// The folder that is mounted over the data folder. States are those of this folder.
+    pub copy: PathBuf,
+    /// The `TMPDIR` of the command, if files can normally be moved from there to the data folder.
+    /// It must be on the file system of the copy.
+    pub temporary: Option<PathBuf>,
+    /// Changes below these paths are not [reported](crate::OutsideChanges).
+    pub ignored: Vec<PathBuf>,
 }
 
 impl Scope {

@@ -33,6 +33,7 @@ pub(crate) enum Request {
     SaveFolder(PathBuf),
     SaveEnd,
     Place(usize, PathBuf),
+    Compare(Option<usize>, usize),
     PastCalls,
     SetSyncs(Syncs),
     DisturbedSyncs,

@@ -3,6 +3,7 @@
 //! The folder as it is gives the state of a kill. The model of the disk gives those of power losses.
 
 mod archive;
+mod compare;
 mod placed;
 mod restore;
 mod sampling;
@@ -37,14 +38,12 @@ use crate::{
     FileCall, Loss, Undone,
     boot::BootId,
     disk::{Cut, Disk, NameChange, Operation},
-    states::{Aftermath, Moment, Recorded, Recording, Restored, State, monotonic_time},
+    states::{Aftermath, FileChange, Moment, Recorded, Recording, Restored, State, monotonic_time},
     tracee::Tracee,
 };
 
 /// A recording ends when saving its states has held the node for so long, since its requests and its start have deadlines.
 const SAVING_MAX: Duration = Duration::from_secs(10);
-/// The number of paths outside the folder of a command that are kept.
-const OUTSIDE_MAX: usize = 1_000;
 /// The number of torn losses at one moment, and that of reordered ones.
 const PARTIAL_LOSSES: u64 = 4;
 
@@ -164,25 +163,13 @@ impl Recorder {
         current.is_some_and(|it| !it.recording.is_recovery)
     }
 
-    /// Follows an `operation` outside the folder. A server may keep state there, so its recording gives up.
-    pub(crate) fn note_change(&mut self, disk: &mut Disk, tracee: Tracee, operation: &Operation) {
-        let is_stored = |it: &PathBuf| !it.starts_with("/proc") && !it.starts_with("/sys");
-        let written = disk.written_file(tracee, operation);
-        if !self.is_of_command {
-            if let Some(file) = written.filter(|it| is_stored(it) && !it.starts_with(&self.root)) {
-                self.give_up(format!("it writes {}, outside its folder", file.display()));
-            }
-        } else if let Some(folder) = disk.outer_source(tracee, operation)
-            && let Some(current) = &mut self.current
+    /// A server may keep state outside its folder, so its recording gives up at a write there.
+    pub(crate) fn note_write(&mut self, disk: &Disk, tracee: Tracee, operation: &Operation) {
+        if let Operation::Write(_) = operation
+            && let Some(file) = disk.written_file(tracee, operation)
+            && !file.starts_with(&self.root)
         {
-            current.result.outer_source = Some(folder);
-        } else if let Some(path) = written.or_else(|| disk.renamed_file(tracee, operation))
-            && is_stored(&path)
-            && !path.starts_with(disk.data())
-            && let Some(current) = &mut self.current
-            && current.result.outside.len() < OUTSIDE_MAX
-        {
-            current.result.outside.insert(path);
+            self.give_up(format!("it writes {}, outside its folder", file.display()));
         }
     }
 
@@ -220,10 +207,14 @@ impl Recorder {
 
         let current = self.current.as_mut().expect("it was there above");
         current.saving += since.elapsed();
-        current.result.has_mapping |= disk.has_writable_mapping;
+        current.sampler.is_complete &= current.saving < recording.complete_for;
         match states {
             Ok(states) => current.result.moments.push(Moment {
                 call: sample.call.clone(),
+                target: sample
+                    .is_after
+                    .then(|| disk.last_target(&sample.call))
+                    .flatten(),
                 is_after: sample.is_after,
                 has_stalled: sample.has_stalled,
                 at: monotonic_time(),
@@ -285,9 +276,11 @@ impl Recorder {
         self.save_states(disk, &losses_of(recording, disk, true), still)
     }
 
-    /// Saves another `folder` as a state, and returns its number.
-    pub(crate) fn save_folder(&mut self, folder: &Path) -> io::Result<usize> {
+    /// Saves another `folder` as a state, and returns its number. A folder that `is_real` belongs
+    /// to the user, and is not changed in any way.
+    pub(crate) fn save_folder(&mut self, folder: &Path, is_real: bool) -> io::Result<usize> {
         let mut scanned = Scanned::default();
+        scanned.is_real = is_real;
         scanned.renew(folder, &[], &HashSet::new(), &mut self.archive)?;
         self.states.push(Saved {
             root: scanned.tree.save(&mut self.archive),
@@ -304,6 +297,20 @@ impl Recorder {
         let saved = self.states.get(number).ok_or(io::ErrorKind::NotFound)?;
         self.placed.place(&self.archive, target, saved.root)?;
         Ok(saved.aftermath.clone())
+    }
+
+    /// The files of the state `number` that may differ from those of the state `base`.
+    pub(crate) fn compare(
+        &self,
+        base: Option<usize>,
+        number: usize,
+    ) -> io::Result<Vec<FileChange>> {
+        let root = |number: usize| {
+            let saved = self.states.get(number);
+            saved.map(|it| it.root).ok_or(io::ErrorKind::NotFound)
+        };
+        let base = base.map(root).transpose()?;
+        Ok(compare::changes(&self.archive, base, root(number)?))
     }
 
     fn change(

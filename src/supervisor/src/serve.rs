@@ -114,6 +114,7 @@ fn answer(tracer: &mut Tracer, request: Request, output: &File) -> io::Result<()
         Request::SaveFolder(folder) => protocol::send(output, &tracer.save_folder(&folder)),
         Request::SaveEnd => protocol::send(output, &tracer.save_end()),
         Request::Place(number, target) => protocol::send(output, &tracer.place(number, &target)),
+        Request::Compare(base, number) => protocol::send(output, &tracer.compare(base, number)),
         Request::PastCalls => protocol::send(
             output,
             &tracer.disk("list its last calls").map(|it| it.last_calls()),

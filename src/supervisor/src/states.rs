@@ -1,9 +1,10 @@
 //! Crash states: what a crash at some moment of a running node would leave in its folder.
 //!
-//! The folder is the parent of the data folder, which is also the home of a local node. That of a command is its [copy](crate::Scope::copy).
+//! The folder is the parent of the data folder, which is also the home of a local node. That of a command is its [copy](crate::CommandScope::copy).
 
 use std::{
     collections::BTreeSet,
+    ffi::OsString,
     path::PathBuf,
     time::{Duration, Instant},
 };
@@ -24,6 +25,9 @@ pub struct Recording {
     pub stalls: bool,
     /// Whether it is that of a start from a restored state. It then has no torn or reordered writes.
     pub is_recovery: bool,
+    /// Every call gets states until saving them has taken this long. Later calls are sampled.
+    #[serde(default)]
+    pub complete_for: Duration,
 }
 
 /// The result of a recording.
@@ -39,13 +43,52 @@ pub struct Recorded {
     pub total_calls: u64,
     /// Those of them that it has not left out.
     pub sampled_calls: u64,
-    /// Whether a file was mapped for writing. A store to it is no call.
-    #[serde(default)]
-    pub has_mapping: bool,
-    /// For a command, the first paths that it has changed outside its folder.
-    pub outside: BTreeSet<PathBuf>,
-    /// For a command, a folder outside from which it has tried to move a file in.
-    pub outer_source: Option<PathBuf>,
+    /// The files that were mapped for writing. A store to one of them is no call.
+    pub mapped: BTreeSet<PathBuf>,
+    /// What a command has done outside its folder.
+    pub outside: OutsideChanges,
+}
+
+/// What a command has done outside its folder. Each set holds only the first paths.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct OutsideChanges {
+    /// The existing files and folders that it has written, replaced, moved or deleted.
+    pub changed: BTreeSet<PathBuf>,
+    /// The new files that it has written and left behind.
+    pub created: BTreeSet<PathBuf>,
+    /// The paths that its private view did not let it change, although its user may.
+    pub refused: BTreeSet<PathBuf>,
+    /// The first rename or hard link that has failed only because the copy is a separate mount.
+    pub crossing: Option<Crossing>,
+}
+
+/// A rename or a hard link between the folder of a command and another folder.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Crossing {
+    /// The path outside the folder.
+    pub outer: PathBuf,
+    /// Whether the call was a hard link.
+    pub is_link: bool,
+}
+
+/// A file or a symbolic link that differs between two states.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct FileChange {
+    /// The path from the folder. JSON cannot hold every `PathBuf`.
+    pub path: OsString,
+    /// `None` if the later state does not contain the path.
+    pub content: Option<FileContent>,
+}
+
+/// Stands for the bytes of a file, or for the target of a symbolic link.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct FileContent {
+    /// Equal for equal bytes, within the states of one supervisor.
+    pub digest: u64,
+    /// The length in bytes.
+    pub size: u64,
+    /// Whether the file is empty or contains only zeros.
+    pub is_blank: bool,
 }
 
 /// A time just before or after a call, at which all threads of the node stood still.
@@ -53,6 +96,9 @@ pub struct Recorded {
 pub struct Moment {
     /// Its name and path. Its count is its number among the calls of that name, from 1.
     pub call: CallCount,
+    /// The new path of a rename that has succeeded.
+    #[serde(default)]
+    pub target: Option<PathBuf>,
     /// Whether the call had succeeded, instead of not having begun.
     pub is_after: bool,
     /// Whether the call had been held back.

@@ -43,7 +43,7 @@ use exit::Failure;
 use crate::backends::{DEPLOYERS, MakeDeployer};
 
 /// The default folder for the folders of runs.
-const OUT: &str = "target/trellis";
+pub(crate) const OUT: &str = "target/trellis";
 
 /// Tests clusters of real nodes with Gherkin features.
 ///

@@ -36,11 +36,13 @@
 mod backends;
 pub mod builder;
 pub mod command;
+mod crash_test;
 mod modules;
 
 pub use async_trait::async_trait;
 pub use backends::harness;
 pub use builder::ScenarioBuilderExt;
+pub use crash_test::{CrashTestError, crash_test};
 pub use cucumber::{Parameter, gherkin, given, then, when};
 // The step attributes expand to these paths.
 #[doc(hidden)]
@@ -72,6 +74,7 @@ pub use trellis_local::{LocalConfig, LocalDeployer};
 pub use trellis_report::Fact;
 pub use trellis_runtime::Cluster;
 pub use trellis_scenario::Observations;
+pub use trellis_search::{CrashFault, CrashTest};
 pub use trellis_sessions::{AppRegistry, AppSource, FindError, ScenarioApp};
 pub use trellis_settings::RunSettings;
 pub use trellis_static::StaticProvider;

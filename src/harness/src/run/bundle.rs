@@ -8,20 +8,15 @@ mod versions;
 
 use std::{
     collections::BTreeSet,
-    fmt::Write as _,
     fs, io,
     path::{Path, PathBuf},
     sync::LazyLock,
 };
 
-use readable::{
-    joined,
-    markdown::{block, code},
-    masked_own, quoted,
-};
+use readable::{joined, markdown::code, masked_own, quoted};
 use regex::{Regex, regex};
 use serde_json::json;
-use trellis_report::{Fact, FailureReport};
+use trellis_report::{BugReport, Fact, FailureReport};
 use trellis_sessions::{TRIAL_COPY, TRIAL_FILE, Trial};
 
 pub(super) use self::circumstances::Circumstances;
@@ -155,12 +150,9 @@ impl Bundle {
     pub(super) fn write_report(&self, report: &FailureReport) -> io::Result<()> {
         let step = report.step.as_ref().map(|it| format!("{}\n\n", it.text));
         let paths = LocalPaths::new(&report.bundle);
-        let title = code(&paths.shortened(&self.title(report, &paths)));
-        let mut text = format!("# {title}\n");
+        let mut text = BugReport::new(&paths.shortened(&self.title(report, &paths)));
         let mut section = |title: &str, language: &str, content: &str| {
-            if !content.is_empty() {
-                let _ = write!(text, "\n{title}\n\n{}", block(language, content));
-            }
+            text.section(title, language, content);
         };
         let scenario = code(&paths.shortened(&TRIAL_PATH.replace(&report.title, TRIAL_COPY)));
         let error = paths.shortened(&(step.unwrap_or_default() + &report.error));
@@ -223,7 +215,7 @@ impl Bundle {
             let title = format!("## {}", code(&file.to_string_lossy()));
             section(&title, language, &content.replace("\r\n", "\n"));
         }
-        fs::write(report.bundle.join("report.md"), text)
+        text.save_in(&report.bundle)
     }
 
     /// The files whose content the report has, each with its language.

@@ -1,110 +1,190 @@
 //! The different states of a run, in the order in which they are checked.
 
-use std::collections::{BTreeSet, HashMap};
+use std::{
+    collections::{HashMap, HashSet},
+    mem::discriminant,
+    path::PathBuf,
+};
 
-use trellis_bootstrap::{FileCall, Loss, Moment, Recorded, State};
+use trellis_bootstrap::{Aftermath, FileCall, Loss, Recorded, State};
 
-use super::Fault;
-
-/// So many calls of each name come before all later ones, in case the time is too short.
-const EARLY_CALLS: u64 = 2;
-/// So many writes, and as many syncs, each fail in a run of their own. Of the later ones, the 128th, the 256th and so on do.
-const FAILED_CALLS: u32 = 64;
+use super::CrashFault;
+use crate::order::{self, Turns};
 
 /// One state, or the run that will give one.
-pub(super) struct Case {
-    pub(super) origin: Origin,
-    /// Those that can leave it.
-    pub(super) faults: BTreeSet<Fault>,
+pub(super) enum Case {
+    Saved(Subject),
+    /// The call with this number among those of its kind fails.
+    FailingCall(FileCall, u32),
 }
 
-pub(super) enum Origin {
+/// A saved state, and how it has come about.
+#[derive(Clone)]
+pub(super) struct Subject {
+    pub(super) state: usize,
+    pub(super) cause: Cause,
+    /// Whether the work of the program must be complete in this state.
+    pub(super) has_succeeded: bool,
+}
+
+#[derive(Clone)]
+pub(super) enum Cause {
     Crash {
+        /// The index of a recorded moment, or `None` after the end of the program.
+        moment: Option<usize>,
         state: State,
-        /// Such as `a kill after it renames notes.tmp`.
-        text: String,
-        has_succeeded: bool,
     },
-    /// The call with this number among those of its kind fails.
-    FailedCall(FileCall, u32),
+    FailedCall {
+        call: FileCall,
+        path: PathBuf,
+        aftermath: Box<Aftermath>,
+    },
 }
 
 /// The cases of these `faults`. `end` has the states after the program's success.
 ///
-/// A failure ends the test, so the gravest come first: those of kills, then those of power losses, and last a success that does not last.
-pub(super) fn cases(recorded: &Recorded, end: &[State], faults: &[Fault]) -> Vec<Case> {
-    let of_moments = recorded.moments.iter().flat_map(|moment| {
-        let states = moment.states.iter();
-        states.map(move |state| (Some(moment), *state))
-    });
-    // The first of the end is the result itself.
-    let of_end = end.iter().filter(|it| it.content != end[0].content);
-    let mut states: Vec<_> = of_moments.chain(of_end.map(|it| (None, *it))).collect();
-    states.retain(|(_, state)| faults.contains(&fault_of(state)));
-    states.sort_by_key(|(moment, state)| {
-        let is_late = moment.is_some_and(|it| it.call.count > EARLY_CALLS);
-        let is_partial = matches!(state.loss, Some(Loss::Torn(_) | Loss::Reordered(_)));
-        (moment.is_none(), is_late, fault_of(state), is_partial)
-    });
-
-    let mut cases: Vec<Case> = Vec::new();
-    let mut known = HashMap::new();
-    for (moment, state) in states {
-        let has_succeeded = moment.is_none();
-        let index = *known
-            .entry((state.content, has_succeeded))
-            .or_insert_with(|| {
-                let text = describe(moment, &state);
-                let origin = Origin::Crash {
-                    state,
-                    text,
-                    has_succeeded,
-                };
-                cases.push(Case {
-                    origin,
-                    faults: BTreeSet::new(),
-                });
-                cases.len() - 1
-            });
-        cases[index].faults.insert(fault_of(&state));
+/// The lost saves come first, because there are few of them and they are the most common loss.
+pub(super) fn in_order(recorded: &Recorded, end: &[State], faults: &[CrashFault]) -> Vec<Case> {
+    let crash = |moment, state: &State, has_succeeded| Subject {
+        state: state.number,
+        cause: Cause::Crash {
+            moment,
+            state: *state,
+        },
+        has_succeeded,
+    };
+    let losses_at_end = end.iter().filter(|it| it.loss.is_some());
+    let mut during_run = Vec::new();
+    let mut turns = Turns::default();
+    for (index, moment) in recorded.moments.iter().enumerate() {
+        let point = (moment.call.call, &moment.call.pattern, moment.is_after);
+        for state in &moment.states {
+            let fault = (state.is_cut, state.loss.as_ref().map(discriminant));
+            let cause = order::Cause {
+                point: &point,
+                fault,
+                call: moment.call.call,
+                is_after: moment.is_after,
+            };
+            let due = turns.due(&[cause]).expect("the state has a cause");
+            turns.take(point, fault);
+            // A failure ends the test, so the plainest crashes of each turn come first.
+            let is_partial = matches!(state.loss, Some(Loss::Torn(_) | Loss::Reordered(_)));
+            let rank = (
+                due.turn,
+                state.loss.is_some(),
+                is_partial || state.is_cut,
+                due.call,
+            );
+            during_run.push((rank, crash(Some(index), state, false), state.content));
+        }
     }
-    if faults.contains(&Fault::FailingDisks) {
-        cases.extend(failed_calls(recorded, FileCall::Writes));
-        cases.extend(failed_calls(recorded, FileCall::Syncs));
+    during_run.sort_by_key(|(rank, ..)| *rank);
+
+    let at_end = |has_succeeded| {
+        let states = losses_at_end.clone();
+        states.map(move |state| (crash(None, state, has_succeeded), state.content))
+    };
+    let during_run = during_run.into_iter().map(|(_, it, content)| (it, content));
+    let mut subjects: Vec<(Subject, u64)> = at_end(true)
+        .chain(during_run)
+        .chain(at_end(false))
+        .filter(|(subject, _)| faults.contains(&subject.fault()))
+        .collect();
+
+    // Many crashes leave the same files. The gravest fault, at its earliest moment, stands for them.
+    let mut chosen: HashMap<(u64, bool), Subject> = HashMap::new();
+    for (subject, content) in &subjects {
+        let known = chosen.entry((*content, subject.has_succeeded));
+        let known = known.or_insert_with(|| subject.clone());
+        if (subject.fault(), subject.state) < (known.fault(), known.state) {
+            *known = subject.clone();
+        }
+    }
+    let chosen: HashSet<_> = chosen
+        .values()
+        .map(|it| (it.state, it.has_succeeded))
+        .collect();
+    subjects.retain(|(it, _)| chosen.contains(&(it.state, it.has_succeeded)));
+
+    let mut cases: Vec<Case> = subjects
+        .into_iter()
+        .map(|(it, _)| Case::Saved(it))
+        .collect();
+    if faults.contains(&CrashFault::FailingDisks) {
+        cases.extend(failing_calls(recorded));
     }
     cases
 }
 
+/// Writes and syncs take turns, so that a test that runs out of time has tried both.
+fn failing_calls(recorded: &Recorded) -> impl Iterator<Item = Case> {
+    let mut calls = Vec::new();
+    for call in [FileCall::Writes, FileCall::Syncs] {
+        let total = count_calls(recorded, call).try_into().unwrap_or(u32::MAX);
+        calls.extend((1..=total).map(|nth| (nth, call)));
+    }
+    calls.sort_by_key(|(nth, _)| *nth);
+    calls
+        .into_iter()
+        .map(|(nth, call)| Case::FailingCall(call, nth))
+}
+
+pub(super) fn count_calls(recorded: &Recorded, call: FileCall) -> u64 {
+    let names = recorded.calls.iter().filter(|it| it.call == call);
+    names.map(|it| it.count).sum()
+}
+
 impl Case {
-    /// The fault that a failure is blamed on.
-    pub(super) fn fault(&self) -> Fault {
-        match &self.origin {
-            Origin::Crash { state, .. } => fault_of(state),
-            Origin::FailedCall(..) => Fault::FailingDisks,
+    pub(super) fn fault(&self) -> CrashFault {
+        match self {
+            Self::Saved(subject) => subject.fault(),
+            Self::FailingCall(..) => CrashFault::FailingDisks,
         }
     }
 }
 
-fn failed_calls(recorded: &Recorded, call: FileCall) -> impl Iterator<Item = Case> {
-    let own = recorded.calls.iter().filter(|it| it.call == call);
-    let total = own.map(|it| it.count).sum::<u64>();
-    let numbers = 1..=total.try_into().unwrap_or(u32::MAX);
-    let numbers = numbers.filter(|it| *it <= FAILED_CALLS || it.is_power_of_two());
-    numbers.map(move |nth| Case {
-        origin: Origin::FailedCall(call, nth),
-        faults: [Fault::FailingDisks].into(),
-    })
-}
+impl Subject {
+    pub(super) fn fault(&self) -> CrashFault {
+        match &self.cause {
+            Cause::FailedCall { .. } => CrashFault::FailingDisks,
+            Cause::Crash { .. } if self.has_succeeded => CrashFault::LostSaves,
+            Cause::Crash { .. } if self.has_lost_power() => CrashFault::PowerLosses,
+            Cause::Crash { .. } => CrashFault::Kills,
+        }
+    }
 
-fn fault_of(state: &State) -> Fault {
-    state.loss.map_or(Fault::Kills, |_| Fault::PowerLosses)
-}
+    pub(super) fn has_lost_power(&self) -> bool {
+        match &self.cause {
+            Cause::Crash { state, .. } => state.loss.is_some(),
+            Cause::FailedCall { aftermath, .. } => aftermath.undone.is_some(),
+        }
+    }
 
-fn describe(moment: Option<&Moment>, state: &State) -> String {
-    let place = moment.map_or_else(
-        || "after it has succeeded".to_owned(),
-        |it| it.place_of(state),
-    );
-    let kind = state.loss.map_or("", Loss::qualifier);
-    format!("a {}{kind} {place}", fault_of(state).noun())
+    /// Such as `a kill after it renames notes.tmp`.
+    pub(super) fn describe(&self, recorded: &Recorded) -> String {
+        match &self.cause {
+            Cause::Crash { moment, state } => {
+                let crash = state.loss.map_or("a kill".to_owned(), |loss| {
+                    format!("a power loss{}", loss.qualifier())
+                });
+                let place = moment.map_or("after it has succeeded".to_owned(), |index| {
+                    recorded.moments[index].place_of(state)
+                });
+                format!("{crash} {place}")
+            }
+            Cause::FailedCall { call, path, .. } => {
+                let path = path.display();
+                let cause = match call {
+                    FileCall::Syncs => format!("a failed sync of {path}, and a power loss"),
+                    _ => format!("a write to {path} that finds the disk full"),
+                };
+                if self.has_succeeded {
+                    format!("{cause}, although it has reported success")
+                } else {
+                    cause
+                }
+            }
+        }
+    }
 }

@@ -1,28 +1,34 @@
 //! Runs the program under a supervisor: once to save its states, and once more for each call that is to fail.
 
 use std::{
-    io::{self, IsTerminal as _},
+    collections::BTreeSet,
+    io,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
-    process::Stdio,
+    process::{Command, Stdio},
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use readable::{abridged, counted};
-use rustix::io::Errno;
-use tokio::{process::Command, task::spawn_blocking};
+use readable::counted;
+use tokio::task::spawn_blocking;
 use trellis_bootstrap::{
-    Aftermath, CrashPoint, FileCall, Loss, PointAction, Recorded, Recording, Scope, State, States,
-    Supervisor, SupervisorError,
+    Aftermath, CommandScope, CrashPoint, FileCall, Loss, PointAction, Recorded, Recording, Scope,
+    State, States, Supervisor, SupervisorError,
 };
 
 use super::{
-    CrashTest, Fault,
-    report::Subject,
-    sandbox::{Ended, Sandbox, Setting, describe_disk},
+    CrashFault, CrashTest,
+    cases::{Cause, Subject},
+    contents::{Changes, Files},
+    fidelity,
+    input::Input,
+    sandbox::{Ended, Role, Sandbox, Setting, Slot, explain_full_disk},
 };
 use crate::SearchError;
+
+/// Saving the states of every call may take this part of `--for`. Later calls are sampled.
+const SAVING_SHARE: u32 = 10;
 
 /// The program after its first run.
 pub(super) struct Program<'a> {
@@ -32,15 +38,18 @@ pub(super) struct Program<'a> {
     pub(super) name: String,
     /// It has all states.
     supervisor: Arc<Supervisor>,
+    pub(super) input: Input,
+    /// The paths of `--ignore` that are inside the folder, relative to it.
+    pub(super) ignored: Vec<PathBuf>,
     /// The state before the run.
     pub(super) original: usize,
-    /// The copy as the run has left it.
-    pub(super) result: PathBuf,
     pub(super) recorded: Recorded,
     /// The states after the run, beginning with that of a kill.
     pub(super) end: Vec<State>,
-    /// The files that it has written outside the copy, and left there.
-    pub(super) outside: Vec<PathBuf>,
+    /// The files before and after the run.
+    pub(super) files: Files,
+    /// The system calls that the supervisor cannot follow, and has therefore refused.
+    pub(super) refused_calls: BTreeSet<String>,
     took: Duration,
 }
 
@@ -48,60 +57,53 @@ impl<'a> Program<'a> {
     pub(super) async fn record(
         test: &'a CrashTest,
         sandbox: &'a Sandbox,
-        seed: u64,
     ) -> Result<Self, SearchError> {
-        let result = sandbox.place_for("program")?;
+        let slot = sandbox.slot("program")?;
         let file = Path::new(&test.command[0]).file_name();
+        let runs_again = test.faults.contains(&CrashFault::FailingDisks);
+        let (input, first_input) = Input::new(sandbox.work(), runs_again)?;
         let mut program = Self {
             name: file.unwrap_or_default().to_string_lossy().into_owned(),
-            supervisor: supervisor_of(sandbox, &result)?,
+            supervisor: start_supervisor(test, sandbox, &slot)?,
+            ignored: fidelity::real_paths(&test.ignore)
+                .filter_map(|it| Some(it.strip_prefix(&sandbox.folder).ok()?.to_owned()))
+                .collect(),
             original: 0,
             recorded: Recorded::default(),
             end: Vec::new(),
-            outside: Vec::new(),
+            files: Files::default(),
+            refused_calls: BTreeSet::new(),
             took: Duration::ZERO,
             test,
             sandbox,
-            result,
+            input,
         };
         program.original = program.save(&sandbox.folder).await?;
-        program.place(program.original, &program.result).await?;
+        program.place(program.original, &slot.copy).await?;
+        let has_fault = |fault| test.faults.contains(&fault);
         let recording = Recording {
-            seed,
-            has_losses: test.faults.contains(&Fault::PowerLosses),
+            seed: test.seed.unwrap_or_default(),
+            has_losses: has_fault(CrashFault::PowerLosses) || has_fault(CrashFault::LostSaves),
+            complete_for: test.limit / SAVING_SHARE,
             ..Recording::default()
         };
-        ask(&program.supervisor, move |it| States(it).record(recording)).await?;
+        let supervisor = Arc::clone(&program.supervisor);
+        ask(&supervisor, move |it| States(it).record(recording)).await?;
 
-        // A process outside the foreground that reads a terminal would be stopped.
-        let has_input = !io::stdin().is_terminal();
-        let input = if has_input {
-            Stdio::inherit()
-        } else {
-            Stdio::null()
-        };
         let began = Instant::now();
-        let ended = program.run(&program.supervisor, &program.result, input, test.limit);
+        let ended = program.run(&supervisor, &slot, first_input, test.limit);
         let ended = ended.await?;
         program.took = began.elapsed();
         if ended.is_success() {
-            program.end = ask(&program.supervisor, |it| States(it).save_end()).await?;
+            program.end = ask(&supervisor, |it| States(it).save_end()).await?;
         }
-        program.recorded = ask(&program.supervisor, |it| States(it).finish()).await?;
-        program.require_real_renames()?;
-        if !ended.is_success() {
-            return Err(SearchError::new(format!(
-                "{} {} without any crash, in a copy of {}{}{}",
-                program.name,
-                ended.describe(),
-                sandbox.folder.display(),
-                ended.quoted(),
-                describe_disk()
-            )));
+        program.recorded = ask(&supervisor, |it| States(it).finish()).await?;
+        program.refused_calls = ask(&supervisor, Supervisor::blind_spots).await?.refused;
+        if let Some(last) = program.end.first() {
+            let old = program.compare(None, program.original).await?;
+            program.files = Files::new(old, program.changes(last.number).await?);
         }
-        let outside = program.recorded.outside.iter().filter(|it| it.exists());
-        program.outside = outside.cloned().collect();
-        program.require_calls()?;
+        fidelity::require_usual_run(&program, &ended)?;
         Ok(program)
     }
 
@@ -117,15 +119,20 @@ impl<'a> Program<'a> {
         ask(&self.supervisor, move |it| States(it).place(state, copy)).await
     }
 
-    /// Runs it again in `copy`, and lets the `nth` of its calls of one kind fail. `None` if it makes fewer this time, or does not end.
+    /// The files of a state that may differ from the original ones.
+    pub(super) async fn changes(&self, state: usize) -> Result<Changes, SearchError> {
+        self.compare(Some(self.original), state).await
+    }
+
+    /// Runs it again in `slot`, and lets the `nth` of its calls of one kind fail. `None` if it makes fewer this time, or does not end.
     pub(super) async fn disturb(
         &self,
         call: FileCall,
         nth: u32,
-        copy: &Path,
+        slot: &Slot,
     ) -> Result<Option<Subject>, SearchError> {
-        self.place(self.original, copy).await?;
-        let supervisor = supervisor_of(self.sandbox, copy)?;
+        self.place(self.original, &slot.copy).await?;
+        let supervisor = start_supervisor(self.test, self.sandbox, slot)?;
         let is_sync = call == FileCall::Syncs;
         let point = CrashPoint {
             nth,
@@ -137,12 +144,20 @@ impl<'a> Program<'a> {
             ..CrashPoint::new(call, "*".to_owned())
         };
         ask(&supervisor, |it| it.arm(point)).await?;
-        let ended = self.run(&supervisor, copy, Stdio::null(), patience_after(self.took));
+        let ended = self.run(
+            &supervisor,
+            slot,
+            self.input.again()?,
+            patience_after(self.took),
+        );
         let ended = ended.await?;
         let fired = ask(&supervisor, Supervisor::fired).await?;
-        let Some(path) = fired.filter(|_| !ended.has_timed_out()) else {
+        let Some(path) = fired else {
             return Ok(None);
         };
+        if ended.has_timed_out() {
+            return Ok(None);
+        }
         let aftermath = ask(&supervisor, move |it| {
             // What a failed sync has dropped stays readable until the power is lost.
             let undone = match is_sync.then(|| it.undo(Loss::All)) {
@@ -153,23 +168,28 @@ impl<'a> Program<'a> {
         });
         let aftermath = aftermath.await?;
         drop(supervisor);
-        let path = path.display();
-        let mut cause = match call {
-            FileCall::Syncs => format!("a failed sync of {path}, and a power loss"),
-            _ => format!("a write to {path} that finds the disk full"),
-        };
-        if ended.is_success() {
-            cause += ", although it has reported success";
-        }
         Ok(Some(Subject {
-            state: self.save(copy).await?,
-            cause,
+            state: self.save(&slot.copy).await?,
+            cause: Cause::FailedCall {
+                call,
+                path,
+                aftermath: Box::new(aftermath),
+            },
             has_succeeded: ended.is_success(),
-            aftermath: Some(aftermath),
         }))
     }
 
-    async fn save(&self, folder: &Path) -> Result<usize, SearchError> {
+    async fn compare(&self, base: Option<usize>, state: usize) -> Result<Changes, SearchError> {
+        let changes = ask(&self.supervisor, move |it| States(it).compare(base, state)).await?;
+        let changes = changes
+            .into_iter()
+            .map(|it| (PathBuf::from(it.path), it.content));
+        let is_ignored = |path: &Path| self.ignored.iter().any(|it| path.starts_with(it));
+        Ok(changes.filter(|(path, _)| !is_ignored(path)).collect())
+    }
+
+    /// Saves `folder` as a state, and returns its number.
+    pub(super) async fn save(&self, folder: &Path) -> Result<usize, SearchError> {
         let folder = folder.to_owned();
         ask(&self.supervisor, |it| States(it).save_folder(folder)).await
     }
@@ -177,19 +197,17 @@ impl<'a> Program<'a> {
     async fn run(
         &self,
         supervisor: &Supervisor,
-        copy: &Path,
+        slot: &Slot,
         input: Stdio,
-        within: Duration,
+        timeout: Duration,
     ) -> Result<Ended, SearchError> {
         let words = &self.test.command;
         let mut command = Command::new(&words[0]);
         command.args(&words[1..]);
         let setting = Setting {
-            copy,
-            supervisor: Some(supervisor),
-            has_rebooted: false,
-            input,
-            within,
+            slot,
+            role: Role::Program { supervisor, input },
+            timeout,
         };
         self.sandbox.run(command, setting).await.map_err(|error| {
             SearchError::new(format!(
@@ -199,40 +217,6 @@ impl<'a> Program<'a> {
             ))
         })
     }
-
-    /// A rename into the mounted copy fails as between two disks, so the program does not run as usual.
-    fn require_real_renames(&self) -> Result<(), SearchError> {
-        let disk = |it: &Path| {
-            it.ancestors()
-                .find_map(|it| Some(it.metadata().ok()?.dev()))
-        };
-        let folder = &self.sandbox.folder;
-        match &self.recorded.outer_source {
-            Some(source) if disk(source) == disk(folder) => Err(SearchError::new(format!(
-                "{} renames a file from {} into {}, which it cannot do in a copy; set TMPDIR to a folder inside, or name a folder with both by --in",
-                self.name,
-                source.display(),
-                folder.display()
-            ))),
-            _ => Ok(()),
-        }
-    }
-
-    fn require_calls(&self) -> Result<(), SearchError> {
-        if self.recorded.total_calls > 0 {
-            return Ok(());
-        }
-        let paths = self.outside.iter().map(|it| it.display());
-        let advice = match abridged(paths, ", ", 5).as_str() {
-            "" => "give it something to do".to_owned(),
-            paths => format!("it has written {paths}, so name that folder with --in"),
-        };
-        Err(SearchError::new(format!(
-            "there is nothing to test: {} has changed no file in {}; {advice}",
-            self.name,
-            self.sandbox.folder.display()
-        )))
-    }
 }
 
 /// How long a command may take that has taken the time `usual` without a fault.
@@ -240,9 +224,21 @@ pub(super) fn patience_after(usual: Duration) -> Duration {
     usual * 10 + Duration::from_secs(30)
 }
 
-fn supervisor_of(sandbox: &Sandbox, copy: &Path) -> Result<Arc<Supervisor>, SearchError> {
+fn start_supervisor(
+    test: &CrashTest,
+    sandbox: &Sandbox,
+    slot: &Slot,
+) -> Result<Arc<Supervisor>, SearchError> {
+    // Between two real disks a rename fails, and the program must then handle that here too.
+    let is_one_disk = sandbox.work().metadata()?.dev() == sandbox.folder.metadata()?.dev();
+    let mut ignored: Vec<PathBuf> = fidelity::ignored_paths(test);
+    ignored.push(sandbox.work().to_owned());
     let scope = Scope {
-        copy: Some(copy.to_owned()),
+        command: Some(CommandScope {
+            copy: slot.copy.clone(),
+            temporary: is_one_disk.then(|| slot.temporary.clone()),
+            ignored,
+        }),
         ..Scope::new(Some(sandbox.folder.clone()), false)
     };
     let started = Supervisor::start(scope).map(Arc::new);
@@ -256,12 +252,5 @@ async fn ask<T: Send + 'static>(
     let supervisor = Arc::clone(supervisor);
     let answer = spawn_blocking(move || request(&supervisor)).await;
     let answer = answer.map_err(io::Error::other)?;
-    answer.map_err(|error| {
-        // The cause is text, because it comes from the process of the supervisor.
-        let mut text = error.to_string();
-        if text.contains(&io::Error::from(Errno::NOSPC).to_string()) {
-            text += &describe_disk();
-        }
-        SearchError::new(text)
-    })
+    answer.map_err(|error| SearchError::new(explain_full_disk(error.to_string())))
 }

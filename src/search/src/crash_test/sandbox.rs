@@ -1,4 +1,7 @@
-//! Runs commands on copies of the user's folder. Each copy is mounted over that folder for its command, so no path leads to the original.
+//! Runs commands on copies of the user's folder, in a private view of the file system.
+//!
+//! The copy is mounted over the folder, so every path to the folder leads to the copy. Changes to
+//! any other file vanish when the command ends.
 
 use std::{
     env,
@@ -6,17 +9,17 @@ use std::{
     io::{self, Read as _, Seek as _, SeekFrom},
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
-    process::{ExitStatus, Stdio},
+    process::{Command, ExitStatus, Stdio},
     time::Duration,
 };
 
 use rustix::io::Errno;
-use tokio::{process::Command, time::timeout};
 use trellis_bootstrap::{Supervisor, check_supervisor, is_disk_full};
-use trellis_os::{ALLOW_NAMESPACES, Tether};
+use trellis_local::Workspace;
+use trellis_os::{ALLOW_NAMESPACES, PrivateView, ViewOptions};
 use walkdir::WalkDir;
 
-use crate::{SearchError, error::cannot_write};
+use crate::{SearchError, error::cannot_write, trial::unique_name};
 
 /// The size of the largest folder, without the holes of its files.
 const BYTES_MAX: u64 = 256 << 20;
@@ -26,34 +29,55 @@ const FILES_MAX: usize = 20_000;
 const OUTPUT_BYTES_MAX: u64 = 2_000;
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
-/// The folder of the user, and a temporary one for its copies.
+/// The folder of the user, and a private one for its copies.
 pub(super) struct Sandbox {
     /// Without symbolic links.
     pub(super) folder: PathBuf,
-    work: PathBuf,
+    workspace: Workspace,
+    view: PrivateView,
+}
+
+/// The place in which one command at a time runs.
+pub(super) struct Slot {
+    /// The parent of the other two.
+    root: PathBuf,
+    pub(super) copy: PathBuf,
+    /// The `TMPDIR` of the program.
+    pub(super) temporary: PathBuf,
 }
 
 /// Where and how a command runs.
 pub(super) struct Setting<'a> {
-    pub(super) copy: &'a Path,
-    pub(super) supervisor: Option<&'a Supervisor>,
-    /// Whether the machine seems to have been started again. Some stores trust unsynced data only within one boot.
-    pub(super) has_rebooted: bool,
-    pub(super) input: Stdio,
-    pub(super) within: Duration,
+    pub(super) slot: &'a Slot,
+    pub(super) role: Role<'a>,
+    pub(super) timeout: Duration,
+}
+
+pub(super) enum Role<'a> {
+    Program {
+        supervisor: &'a Supervisor,
+        input: Stdio,
+    },
+    Check {
+        /// Whether the machine seems to have been started again. Some stores trust unsynced data
+        /// only within one boot.
+        has_rebooted: bool,
+        has_own_network: bool,
+    },
 }
 
 /// How a command has ended.
 pub(super) struct Ended {
     /// `None` if its time was over.
     status: Option<ExitStatus>,
-    within: Duration,
+    timeout: Duration,
     /// The end of what it has printed.
     pub(super) output: String,
 }
 
 impl Sandbox {
-    pub(super) async fn new(given: &Path) -> Result<Self, SearchError> {
+    /// `state` is the folder with the run ledgers.
+    pub(super) async fn new(given: &Path, state: &Path) -> Result<Self, SearchError> {
         check_supervisor().map_err(|error| SearchError::new(error.to_string()))?;
         let refused = |problem: &str| {
             let folder = given.display();
@@ -63,50 +87,104 @@ impl Sandbox {
         };
         let folder = given.canonicalize();
         let folder = folder.map_err(|error| refused(&error.to_string()))?;
-        if env::temp_dir().canonicalize()?.starts_with(&folder) {
-            return Err(refused("the temporary folder is in it"));
+        let temporary = env::temp_dir();
+        let real_temporary = temporary.canonicalize().map_err(cannot_write(&temporary))?;
+        if real_temporary.starts_with(&folder) {
+            return Err(refused(
+                "Trellis keeps its copies in TMPDIR, which is inside it",
+            ));
         }
         check_size(&folder).map_err(|problem| refused(&problem))?;
-        let work = tempfile::TempDir::with_prefix("trellis-copies-");
-        let work = work.map_err(cannot_write(&env::temp_dir()))?.keep();
-        let sandbox = Self { folder, work };
+
+        let run = format!("crash-test-{}-{:04x}", unique_name(), fastrand::u16(..));
+        let run = run
+            .parse()
+            .expect("it has only letters, digits and hyphens");
+        let workspace = Workspace::create(state, run).map_err(|error| {
+            let cause = readable::in_one_line(&error);
+            let folder = temporary.display();
+            SearchError::new(format!("cannot prepare the copies in {folder}: {cause}"))
+        })?;
         let boot_id = format!("{}\n", uuid::Uuid::new_v4());
-        fs::write(sandbox.work.join("boot_id"), boot_id)?;
+        fs::write(workspace.path().join("boot_id"), boot_id)?;
+        let memory = workspace.path().join("overlays");
+        fs::create_dir(&memory)?;
+        let view = PrivateView::new(usual_places(&folder), &memory)?;
+        let sandbox = Self {
+            folder,
+            workspace,
+            view,
+        };
         sandbox.try_mounts().await?;
         Ok(sandbox)
     }
 
-    /// A new folder for a copy.
-    pub(super) fn place_for(&self, name: &str) -> Result<PathBuf, SearchError> {
-        let copy = self.work.join(name);
-        fs::create_dir_all(&copy).map_err(cannot_write(&copy))?;
-        Ok(copy.canonicalize()?)
+    /// The private folder with all copies.
+    pub(super) fn work(&self) -> &Path {
+        self.workspace.path()
     }
 
-    /// Runs `command` to its end, and then kills the rest of its process group.
+    pub(super) fn slot(&self, name: &str) -> Result<Slot, SearchError> {
+        let root = self.work().join(name);
+        let copy = root.join("copy");
+        fs::create_dir_all(&copy).map_err(cannot_write(&copy))?;
+        Ok(Slot {
+            temporary: root.join("tmp"),
+            copy,
+            root,
+        })
+    }
+
+    /// Runs `command` to its end, and then ends every process that it has started.
     pub(super) async fn run(
         &self,
         mut command: Command,
         setting: Setting<'_>,
     ) -> io::Result<Ended> {
-        let mut output = tempfile::tempfile_in(&self.work)?;
-        command.stdin(setting.input).env("PWD", &self.folder);
+        let Setting {
+            slot,
+            role,
+            timeout,
+        } = setting;
+        let mut output = tempfile::tempfile_in(self.work())?;
         command
+            .env("PWD", &self.folder)
             .stdout(output.try_clone()?)
             .stderr(output.try_clone()?);
-        let boot_id = self.work.join("boot_id");
-        let mut mounts = vec![[setting.copy, &self.folder]];
-        mounts.extend(setting.has_rebooted.then(|| [&boot_id, Path::new(BOOT_ID)]));
-        trellis_os::substitute(command.as_std_mut(), &mounts, &self.folder)?;
-        if let Some(supervisor) = setting.supervisor {
-            supervisor.prepare(command.as_std_mut());
+        let boot_id = self.work().join("boot_id");
+        let mut writable = vec![(&*slot.copy, &*self.folder)];
+        let mut supervised_by = None;
+        let mut is_offline = false;
+        match role {
+            Role::Program { supervisor, input } => {
+                // A file in an overlay could not be moved into the copy.
+                trellis_os::remove_all(&slot.temporary)?;
+                fs::create_dir(&slot.temporary)?;
+                writable.push((&slot.root, &slot.root));
+                command.env("TMPDIR", &slot.temporary).stdin(input);
+                supervised_by = Some(supervisor);
+            }
+            Role::Check {
+                has_rebooted,
+                has_own_network,
+            } => {
+                writable.extend(has_rebooted.then(|| (&*boot_id, Path::new(BOOT_ID))));
+                command.stdin(Stdio::null());
+                is_offline = has_own_network;
+            }
         }
-        let (mut child, tether) = Tether::spawn(&mut command)?;
-        let status = timeout(setting.within, child.wait()).await.ok();
-        drop(tether);
+        let options = ViewOptions {
+            writable: &writable,
+            directory: &self.folder,
+            has_own_network: is_offline,
+        };
+        self.view.apply(&mut command, &options)?;
+        if let Some(supervisor) = supervised_by {
+            supervisor.prepare(&mut command);
+        }
         Ok(Ended {
-            status: status.transpose()?,
-            within: setting.within,
+            status: self.workspace.run(command, timeout).await?,
+            timeout,
             output: end_of(&mut output)?,
         })
     }
@@ -115,15 +193,17 @@ impl Sandbox {
         let mut nothing = Command::new("sh");
         nothing.args(["-c", ":"]);
         let setting = Setting {
-            copy: &self.place_for("program")?,
-            supervisor: None,
-            has_rebooted: true,
-            input: Stdio::null(),
-            within: Duration::from_mins(1),
+            slot: &self.slot("program")?,
+            role: Role::Check {
+                has_rebooted: true,
+                has_own_network: false,
+            },
+            timeout: Duration::from_mins(1),
         };
         self.run(nothing, setting).await.map(drop).map_err(|error| {
             let problem = match Errno::from_io_error(&error) {
                 Some(Errno::MFILE | Errno::NFILE) => readable::in_one_line(&error),
+                Some(Errno::NOSYS) => "that needs Linux 5.13 or later".to_owned(),
                 _ => format!("{error}; {ALLOW_NAMESPACES}"),
             };
             SearchError::new(format!(
@@ -133,11 +213,19 @@ impl Sandbox {
     }
 }
 
-impl Drop for Sandbox {
-    fn drop(&mut self) {
-        // A leftover only takes space.
-        let _ = trellis_os::remove_all(&self.work);
+/// The directories in which programs usually write, and which may lie below a read-only one.
+fn usual_places(folder: &Path) -> Vec<PathBuf> {
+    let mut places: Vec<PathBuf> = ["/var/tmp", "/dev/shm", "/run/lock"].map(Into::into).into();
+    places.push(env::temp_dir());
+    places.extend(env::var_os("XDG_RUNTIME_DIR").map(PathBuf::from));
+    places.extend(env::current_dir());
+    places.extend(folder.parent().map(Path::to_owned));
+    if let Some(home) = env::home_dir() {
+        // The home folder itself cannot be covered if something is mounted in it.
+        places.extend([".cache", ".config", ".local"].map(|it| home.join(it)));
+        places.push(home);
     }
+    places
 }
 
 impl Ended {
@@ -153,7 +241,7 @@ impl Ended {
     pub(super) fn describe(&self) -> String {
         match self.status {
             Some(status) => format!("fails ({status})"),
-            None => format!("does not end within {:?}", readable::rounded(self.within)),
+            None => format!("does not end within {:?}", readable::rounded(self.timeout)),
         }
     }
 
@@ -164,21 +252,31 @@ impl Ended {
     }
 }
 
+/// Adds a line about the disk with the copies to an error of the supervisor, if that disk was full.
+pub(super) fn explain_full_disk(error: String) -> String {
+    // The cause is text, because it comes from another process.
+    if error.contains(&io::Error::from(Errno::NOSPC).to_string()) {
+        error + &describe_disk()
+    } else {
+        error
+    }
+}
+
 /// A line about the disk with the copies, for a failure that no fault has caused.
 ///
 /// A command that fills the disk often removes its files before it exits, and its error message
-/// may not have fit on that disk. So the line shows the free space even if some is left.
+/// may not have fit on that disk. So the line shows the free space unless there is plenty.
 pub(super) fn describe_disk() -> String {
     let folder = env::temp_dir();
     let state = match rustix::fs::statvfs(&folder) {
         Ok(_) if is_disk_full(&folder) => {
             "is full; free some space, or set TMPDIR to a folder on a larger disk".to_owned()
         }
-        Ok(disk) => {
+        Ok(disk) if disk.f_bavail.saturating_mul(disk.f_frsize) < 4 * BYTES_MAX => {
             let mib = disk.f_bavail.saturating_mul(disk.f_frsize) >> 20;
             format!("has {mib} MiB free; TMPDIR chooses another folder")
         }
-        Err(_) => return String::new(),
+        _ => return String::new(),
     };
     format!(
         "\nthe copies are in the temporary folder {}, whose disk {state}",

@@ -1,7 +1,7 @@
 //! The one order of saved states and trials, which follows from what the search has tried so far.
 //!
 //! Each kind of fault finds other bugs, so the kinds take turns, and so do the workload and the recovery.
-//! States are quick enough to take those turns at each point.
+//! States are quick enough to take those turns at each point, as [`crate::order`] describes.
 
 use std::{
     cmp::Reverse,
@@ -14,7 +14,10 @@ use super::{
     names::{Facts, Name},
     plan::{Action, Crash, Crashes},
 };
-use crate::table::{Outcome, Phase, Row};
+use crate::{
+    order::{Cause, Turns},
+    table::{Outcome, Phase, Row},
+};
 
 /// A trial takes longer if it waits, or has another start. It gets only one of so many turns.
 const TURNS_IF_SLOW: usize = 2;
@@ -108,8 +111,8 @@ pub(super) struct Member {
 /// What has been tried, or is being tried.
 #[derive(Default)]
 pub(super) struct Progress {
-    /// Each with the turns of its states, by their action and whether that stalls.
-    points: HashMap<Point, HashMap<(Action, bool), usize>>,
+    /// The turns of the states, by their action and whether that stalls.
+    points: Turns<Point, (Action, bool)>,
     /// The crashes that need no further state.
     taken: HashSet<Crashes>,
     /// The points at which a state was checked, each with whether that was of a kill.
@@ -149,6 +152,17 @@ impl Rank {
 }
 
 impl Member {
+    fn cause(&self) -> Cause<'_, Point, (Action, bool)> {
+        let (crash, _) = self.crashes.last();
+        let (name, is_after) = &self.point;
+        Cause {
+            point: &self.point,
+            fault: (crash.action, crash.stalls),
+            call: name.call,
+            is_after: *is_after,
+        }
+    }
+
     /// The name and the action of its first crash.
     pub(super) fn crash(&self) -> (Name, Action) {
         let Crashes { node, first, .. } = &self.crashes;
@@ -191,7 +205,7 @@ impl Progress {
             return None;
         }
         let (crash, _) = crashes.last();
-        let is_new = !self.points.contains_key(&crashes.point());
+        let is_new = !self.points.knows(&crashes.point());
         let is_of_disk = !crash.is_plain();
         Some(Rank {
             precedence,
@@ -224,16 +238,16 @@ impl Progress {
         match task {
             Task::Check(members) => {
                 let open: Vec<&Member> = self.open(members).collect();
-                let is_new = open.iter().any(|it| !self.points.contains_key(&it.point));
-                let points = open.iter().map(|it| &it.point);
+                let causes: Vec<_> = open.iter().map(|it| it.cause()).collect();
+                let due = self.points.due(&causes)?;
                 Some(Rank {
-                    turn: open.iter().map(|it| self.turn_of_state(it)).min()?,
-                    gain: if is_new {
-                        Gain::NewPoint
-                    } else {
+                    turn: due.turn,
+                    gain: if due.is_known_point {
                         Gain::KnownPoint
+                    } else {
+                        Gain::NewPoint
                     },
-                    call: points.map(|(name, is_after)| (!is_after, name.call)).min(),
+                    call: Some(due.call),
                     // A short history is quick to read back.
                     tie: open.iter().map(|it| it.operations as u64).max()?,
                     ..Rank::default()
@@ -270,7 +284,7 @@ impl Progress {
         }
         self.trials.insert(crashes.clone(), false);
         *self.turns_of_trials.entry(kind_of(crashes)).or_default() += 1;
-        self.points.entry(crashes.point()).or_default();
+        self.points.visit(crashes.point());
         let (crash, _) = crashes.last();
         self.crashed.insert((crashes.point(), crash.is_late()));
     }
@@ -344,16 +358,8 @@ impl Progress {
             }
         }
         for (point, fault) in turns {
-            let of_point = self.points.entry(point).or_default();
-            *of_point.entry(fault).or_default() += 1;
+            self.points.take(point, fault);
         }
-    }
-
-    fn turn_of_state(&self, member: &Member) -> usize {
-        let (crash, _) = member.crashes.last();
-        let of_point = self.points.get(&member.point);
-        let turns = of_point.and_then(|it| it.get(&(crash.action, crash.stalls)));
-        turns.copied().unwrap_or(0)
     }
 
     fn turn_of(&self, trial: &Crashes) -> usize {

@@ -33,8 +33,9 @@ pub(crate) fn read(file: &File, range: &Range<u64>) -> io::Result<Vec<u8>> {
     Ok(content)
 }
 
-pub(super) fn is_zero(page: &[u8]) -> bool {
-    *page == ZEROS[..page.len()]
+pub(crate) fn is_zero(bytes: &[u8]) -> bool {
+    let mut pages = bytes.chunks(ZEROS.len());
+    pages.all(|page| *page == ZEROS[..page.len()])
 }
 
 /// The runs of pages in `range` that may have data, on the disk or in the cache. All other pages read as zeros.

@@ -21,7 +21,7 @@ use rustix::{
 };
 
 use crate::{
-    Scope,
+    CommandScope, Scope,
     tracee::{Tracee, if_found},
 };
 
@@ -106,6 +106,8 @@ impl Stamp {
 pub(crate) struct PathArgument {
     pub(super) folder: i32,
     pub(crate) address: u64,
+    /// Whether an absolute path also begins at that descriptor, as `openat2` can ask.
+    pub(super) is_in_root: bool,
 }
 
 /// A name in a folder, which need not exist. It follows a rename of that folder.
@@ -172,6 +174,7 @@ impl PathArgument {
     pub(crate) fn absolute(self, tracee: Tracee) -> io::Result<Option<PathBuf>> {
         let path = match tracee.read_path(self.address)? {
             Some(path) if path.is_relative() => path,
+            Some(path) if self.is_in_root => path.components().skip(1).collect(),
             other => return Ok(other),
         };
         let link = match self.folder {
@@ -185,7 +188,7 @@ impl PathArgument {
     }
 }
 
-fn resolve(tracee: Tracee, path: &Path) -> io::Result<Found> {
+pub(super) fn resolve(tracee: Tracee, path: &Path) -> io::Result<Found> {
     // These would lead to the supervisor's own descriptors.
     if path.starts_with("/proc") || path.starts_with("/dev/fd") {
         return Ok(Found::Unknown);
@@ -201,8 +204,8 @@ fn resolve(tracee: Tracee, path: &Path) -> io::Result<Found> {
 #[derive(Debug)]
 pub(super) struct Folder {
     path: PathBuf,
-    /// The folder that is mounted there for the node.
-    pub(super) copy: Option<PathBuf>,
+    /// Set if the node is a command, for which a copy is mounted there.
+    pub(super) command: Option<CommandScope>,
     /// Once the folder exists, its path without symbolic links, as `/proc` shows it, and its id.
     location: Option<(PathBuf, FileId)>,
     /// Whether the parent of the data folder belongs to the node too, and the same for that.
@@ -214,7 +217,7 @@ impl Folder {
     pub(super) fn new(path: PathBuf, scope: &Scope) -> Self {
         Self {
             path,
-            copy: scope.copy.clone(),
+            command: scope.command.clone(),
             location: None,
             has_home: scope.has_home,
             home: None,
@@ -225,9 +228,13 @@ impl Folder {
         &self.path
     }
 
+    pub(super) fn copy(&self) -> Option<&Path> {
+        self.command.as_ref().map(|it| it.copy.as_path())
+    }
+
     /// Whether the supervisor finds the node's folder where it expects it. That is taken for granted until it has been located.
     pub(super) fn is_shared(&self) -> bool {
-        let own = fs::metadata(self.copy.as_ref().unwrap_or(&self.path)).map(|it| FileId::of(&it));
+        let own = fs::metadata(self.copy().unwrap_or(&self.path)).map(|it| FileId::of(&it));
         let location = self.location.as_ref();
         location.is_none_or(|(_, id)| own.is_ok_and(|own| own == *id))
     }
@@ -274,9 +281,11 @@ impl Folder {
     }
 
     pub(super) fn relative(&self, path: &Path) -> Option<PathBuf> {
-        let name = match path.strip_prefix(&self.location.as_ref()?.0) {
-            Ok(name) => name.to_owned(),
-            Err(_) => Path::new("..").join(path.strip_prefix(&self.home.as_ref()?.0).ok()?),
+        let inside = path.strip_prefix(&self.location.as_ref()?.0).ok();
+        // A file that was opened in the `TMPDIR` of a command and then moved has a path in the copy.
+        let name = match inside.or_else(|| path.strip_prefix(self.copy()?).ok()) {
+            Some(name) => name.to_owned(),
+            None => Path::new("..").join(path.strip_prefix(&self.home.as_ref()?.0).ok()?),
         };
         // Names are only reported, in JSON.
         let name = name.to_string_lossy();
@@ -295,7 +304,7 @@ pub(super) fn is_temporary(name: &Path) -> bool {
 }
 
 /// Keeps a file reachable without opening it: the node could not execute a file that is open for writing.
-pub(super) fn hold(link: impl AsRef<Path>) -> io::Result<OwnedFd> {
+pub(crate) fn hold(link: impl AsRef<Path>) -> io::Result<OwnedFd> {
     Ok(open(link.as_ref(), OFlags::PATH, Mode::empty())?)
 }
 
@@ -305,7 +314,7 @@ pub(crate) fn link_to(handle: &OwnedFd) -> String {
 }
 
 /// Opens a held file. The node may have taken away its own permissions since it opened the file.
-pub(super) fn open_held(handle: &OwnedFd, write: bool) -> io::Result<File> {
+pub(crate) fn open_held(handle: &OwnedFd, write: bool) -> io::Result<File> {
     let link = link_to(handle);
     let open = || File::options().read(true).write(write).open(&link);
     match open() {

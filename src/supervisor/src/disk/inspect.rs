@@ -2,6 +2,8 @@
 
 use std::{io, ops::Range, path::PathBuf};
 
+use rustix::fs::RenameFlags;
+
 use super::{
     Disk,
     files::{FileId, Found, Inode, PathArgument, is_temporary, link_to},
@@ -114,24 +116,12 @@ impl Disk {
                 Found::Nothing => Ok(None),
                 Found::Unknown => Ok(Some(unnamed(Action::UnknownTruncation { opens: false }))),
             },
-            Operation::Open {
-                path,
-                creates,
-                truncates,
-            } => match path.follow(tracee)? {
-                Found::Held(file) if truncates => {
-                    let inode = self.track(tracee, &link_to(&file), false)?;
-                    Ok(inode.and_then(|it| self.resize(it, Resize::Open)))
-                }
-                Found::Nothing if creates => self.inspect_creation(tracee, path),
-                Found::Unknown if truncates => {
-                    Ok(Some(unnamed(Action::UnknownTruncation { opens: true })))
-                }
-                _ => Ok(None),
-            },
-            Operation::Create(path) => self.inspect_creation(tracee, path),
-            Operation::Rename { from, to, exchange } => {
-                self.inspect_rename(tracee, from, to, exchange)
+            Operation::Open { path, flags } => self.inspect_open(tracee, path, flags),
+            Operation::Create(path) | Operation::Link { to: path, .. } => {
+                self.inspect_creation(tracee, path)
+            }
+            Operation::Rename { from, to, flags } => {
+                self.inspect_rename(tracee, from, to, flags.contains(RenameFlags::EXCHANGE))
             }
             Operation::Delete(path) => {
                 let Some(place) = path.place(tracee, &mut self.folder)? else {
@@ -163,6 +153,30 @@ impl Disk {
         }
     }
 
+    fn inspect_open(
+        &mut self,
+        tracee: Tracee,
+        path: PathArgument,
+        flags: i32,
+    ) -> io::Result<Option<Inspected>> {
+        let creates = flags & libc::O_CREAT != 0;
+        let truncates = flags & libc::O_TRUNC != 0;
+        if !creates && !truncates {
+            return Ok(None);
+        }
+        match path.follow(tracee)? {
+            Found::Held(file) if truncates => {
+                let inode = self.track(tracee, &link_to(&file), false)?;
+                Ok(inode.and_then(|it| self.resize(it, Resize::Open)))
+            }
+            Found::Nothing if creates => self.inspect_creation(tracee, path),
+            Found::Unknown if truncates => {
+                Ok(Some(unnamed(Action::UnknownTruncation { opens: true })))
+            }
+            _ => Ok(None),
+        }
+    }
+
     /// The output of a node is not moved into its data folder.
     pub(super) fn track_descriptor(
         &mut self,
@@ -182,6 +196,8 @@ impl Disk {
         if self.log.get(inode.id).is_some() {
             return Ok(Some(inode));
         }
+        // A script writes its temporary files through its standard output, and then moves them.
+        let may_move = may_move || self.copy().is_some() && !self.outputs.contains(&inode.id);
         let name = self.folder.name_of(tracee, link)?;
         let is_near = name.is_some() || may_move && self.folder.is_beside(inode.id);
         if !is_near && may_move && inode.links > 0 {

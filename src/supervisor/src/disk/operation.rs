@@ -8,6 +8,8 @@ use libc::{
     O_RDONLY, O_TRUNC, RWF_APPEND, RWF_DSYNC, RWF_SYNC,
 };
 
+use rustix::fs::RenameFlags;
+
 use super::files::PathArgument;
 use crate::{
     abi::{Call, call},
@@ -28,15 +30,20 @@ pub(crate) enum Operation {
     Truncate(PathArgument, u64),
     Open {
         path: PathArgument,
-        creates: bool,
-        truncates: bool,
+        /// The `O_` flags.
+        flags: i32,
     },
-    /// A new folder or link.
+    /// A new folder or symbolic link.
     Create(PathArgument),
+    /// A new hard link.
+    Link {
+        from: PathArgument,
+        to: PathArgument,
+    },
     Rename {
         from: PathArgument,
         to: PathArgument,
-        exchange: bool,
+        flags: RenameFlags,
     },
     Delete(PathArgument),
     /// A shared mapping.
@@ -111,6 +118,27 @@ pub(super) struct Effect {
 }
 
 impl Operation {
+    /// Like [`Operation::of`], but also decodes `openat2`, whose flags are in the memory of `tracee`.
+    pub(crate) fn read(tracee: Tracee, call: &Call) -> Option<Self> {
+        if !call.is_native || call.number != call::OPENAT2 {
+            return Self::of(call);
+        }
+        // If the memory cannot be read, the inspection of the path fails too, and reports that.
+        let worst = vec![u64::from((O_CREAT | O_TRUNC).cast_unsigned()), 0, 0];
+        let how = tracee.read_words(call.arguments[2], 3);
+        let [flags, _, resolve] = how.unwrap_or(Some(worst))?[..] else {
+            return None;
+        };
+        Some(Self::Open {
+            path: PathArgument {
+                folder: call.int(0),
+                address: call.arguments[1],
+                is_in_root: resolve & libc::RESOLVE_IN_ROOT != 0,
+            },
+            flags: flags.try_into().ok()?,
+        })
+    }
+
     /// Relies on the filter for the conditions on the flags of `mmap`, `mprotect` and `msync`, and on `ioctl` requests.
     pub(crate) fn of(call: &Call) -> Option<Self> {
         let [first, second, third, fourth, fifth, _] = call.arguments;
@@ -170,17 +198,19 @@ impl Operation {
         let path = |index: usize| PathArgument {
             folder: AT_FDCWD,
             address: call.arguments[index],
+            is_in_root: false,
         };
         let path_at = |index: usize| PathArgument {
             folder: call.int(index),
             ..path(index + 1)
         };
-        let open = |path, flags: i32| Self::Open {
-            path,
-            creates: flags & O_CREAT != 0,
-            truncates: flags & O_TRUNC != 0,
+        let open = |path, flags| Self::Open { path, flags };
+        let link = |from, to| Self::Link { from, to };
+        let rename = |from, to, flags: i32| Self::Rename {
+            from,
+            to,
+            flags: RenameFlags::from_bits_retain(flags.cast_unsigned()),
         };
-        let rename = |from, to, exchange| Self::Rename { from, to, exchange };
         Some(match call.number {
             call::TRUNCATE => Self::Truncate(path(0), call.arguments[1]),
             call::OPEN => open(path(0), call.int(1)),
@@ -188,15 +218,13 @@ impl Operation {
             call::OPENAT => open(path_at(0), call.int(2)),
             call::MKDIR => Self::Create(path(0)),
             call::MKDIRAT => Self::Create(path_at(0)),
-            call::LINK | call::SYMLINK => Self::Create(path(1)),
-            call::LINKAT => Self::Create(path_at(2)),
+            call::LINK => link(path(0), path(1)),
+            call::LINKAT => link(path_at(0), path_at(2)),
+            call::SYMLINK => Self::Create(path(1)),
             call::SYMLINKAT => Self::Create(path_at(1)),
-            call::RENAME => rename(path(0), path(1), false),
-            call::RENAMEAT => rename(path_at(0), path_at(2), false),
-            call::RENAMEAT2 => {
-                let exchange = call.int(4).cast_unsigned() & libc::RENAME_EXCHANGE != 0;
-                rename(path_at(0), path_at(2), exchange)
-            }
+            call::RENAME => rename(path(0), path(1), 0),
+            call::RENAMEAT => rename(path_at(0), path_at(2), 0),
+            call::RENAMEAT2 => rename(path_at(0), path_at(2), call.int(4)),
             call::UNLINK | call::RMDIR => Self::Delete(path(0)),
             call::UNLINKAT => Self::Delete(path_at(0)),
             _ => return None,

@@ -76,7 +76,10 @@ impl Disk {
                 self.note_call(inode.id, resize.growth(inode.size), writes);
             }
             Action::Map(files) => {
-                self.has_writable_mapping |= !files.is_empty();
+                let names = files
+                    .iter()
+                    .filter_map(|it| self.log.get(*it)?.name.clone());
+                self.writable_mappings.extend(names);
                 self.mapped.extend(files);
             }
             Action::MapReadOnly(file) => self.mapped.extend([file]),

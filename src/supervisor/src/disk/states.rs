@@ -1,22 +1,16 @@
 //! What a recording of crash states asks of the model.
 
-use std::{
-    collections::HashSet,
-    fs, io,
-    ops::Range,
-    path::{Path, PathBuf},
-    time::Instant,
-};
+use std::{collections::HashSet, fs, io, ops::Range, path::Path, time::Instant};
 
 use super::{
-    Disk, Inspected, NameChange, Operation, Rollback,
+    Disk, Inspected, NameChange, Rollback,
     changes::{Kind, pages},
-    files::{Inode, hold, link_to},
+    files::{Inode, hold},
     folders::Folders,
     inspect::{Action, Synced},
     log::Log,
 };
-use crate::{Loss, Undone, tracee::Tracee};
+use crate::{Loss, Undone};
 
 /// More unsynced pages are not counted.
 const PAGES_MAX: usize = 64;
@@ -27,7 +21,7 @@ impl Disk {
     }
 
     pub(crate) fn copy(&self) -> Option<&Path> {
-        self.folder.copy.as_deref()
+        self.folder.copy()
     }
 
     pub(crate) fn writes(&self) -> u64 {
@@ -37,46 +31,6 @@ impl Disk {
     /// Why a copy of the folder cannot stand for a crash.
     pub(crate) fn why_not_recorded(&self) -> Option<&'static str> {
         (!self.folder.is_shared()).then_some("it has a disk of its own")
-    }
-
-    /// The file to which `operation` writes, if that has a name and is not the output of the node.
-    pub(crate) fn written_file(&self, tracee: Tracee, operation: &Operation) -> Option<PathBuf> {
-        let Operation::Write(write) = operation else {
-            return None;
-        };
-        let link = tracee.descriptor(write.descriptor);
-        let inode = Inode::at(&link).ok()??;
-        let is_kept = inode.is_file() && inode.links > 0 && !self.outputs.contains(&inode.id);
-        is_kept.then(|| fs::read_link(link).ok())?
-    }
-
-    /// The path to which `operation` moves a file.
-    pub(crate) fn renamed_file(
-        &mut self,
-        tracee: Tracee,
-        operation: &Operation,
-    ) -> Option<PathBuf> {
-        let Operation::Rename { to, .. } = operation else {
-            return None;
-        };
-        let place = to.place(tracee, &mut self.folder).ok()??;
-        let folder = fs::read_link(link_to(&place.handle)).ok()?;
-        Some(folder.join(place.file_name))
-    }
-
-    /// The folder outside from which `operation` moves a file in.
-    pub(crate) fn outer_source(
-        &mut self,
-        tracee: Tracee,
-        operation: &Operation,
-    ) -> Option<PathBuf> {
-        let Operation::Rename { from, to, .. } = operation else {
-            return None;
-        };
-        to.place(tracee, &mut self.folder).ok()??.name?;
-        let source = from.place(tracee, &mut self.folder).ok()??;
-        let folder = fs::read_link(link_to(&source.handle)).ok();
-        folder.filter(|_| source.name.is_none())
     }
 
     /// The number of pages that `call` writes or makes durable.

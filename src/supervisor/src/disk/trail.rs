@@ -8,7 +8,7 @@ use std::{
 
 use super::{Disk, Inspected, inspect::Action};
 use crate::{
-    FileCall, Loss,
+    CallCount, FileCall, Loss,
     past::{Fate, PastCall, PastCalls},
     points::shown,
 };
@@ -80,6 +80,13 @@ impl Disk {
             ..entry(call, path, None)
         };
         self.trail.add(past, 0..0);
+    }
+
+    /// The new path of the last such `call`, if that is a rename.
+    pub(crate) fn last_target(&self, call: &CallCount) -> Option<PathBuf> {
+        let mut calls = self.trail.entries.iter().map(|(past, _)| past);
+        let last = calls.rfind(|it| it.call == call.call && it.path == call.example)?;
+        last.target.clone()
     }
 
     /// The calls since the start of the node, as its last power loss has left them.

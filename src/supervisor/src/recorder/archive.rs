@@ -4,7 +4,7 @@ use std::{
     collections::{BTreeMap, HashMap},
     ffi::OsString,
     fs::File,
-    hash::BuildHasher as _,
+    hash::{BuildHasher as _, Hash},
     io,
     os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
@@ -16,7 +16,7 @@ use indexmap::IndexSet;
 
 use crate::{
     attributes::Attributes,
-    disk::{Rollback, index},
+    disk::{Rollback, blocks, index},
 };
 
 /// A multiple of a page.
@@ -64,6 +64,8 @@ pub(super) struct Content {
 pub(super) struct Chunk {
     offset: u64,
     length: usize,
+    /// Whether it contains only zeros.
+    pub(super) is_zero: bool,
 }
 
 #[derive(Debug)]
@@ -116,6 +118,10 @@ impl Archive {
         self.digests[id]
     }
 
+    pub(super) fn hash(&self, value: impl Hash) -> u64 {
+        self.hasher.hash_one(value)
+    }
+
     pub(super) fn get(&self, id: Id) -> &Node {
         &self.nodes[id]
     }
@@ -132,6 +138,7 @@ impl Archive {
         let chunk = Chunk {
             offset: self.bytes,
             length: content.len(),
+            is_zero: blocks::is_zero(content),
         };
         self.file.write_all_at(content, chunk.offset)?;
         self.bytes += content.len() as u64;

@@ -27,6 +27,8 @@ pub(crate) struct Sampler {
     names: HashMap<(FileCall, String), Progress>,
     seed: u64,
     is_of_command: bool,
+    /// Whether every call is still chosen.
+    pub(super) is_complete: bool,
     pub(super) total_calls: u64,
     /// The calls that have succeeded and were not chosen, and those that were.
     pub(super) skipped: u64,
@@ -60,6 +62,7 @@ impl Sampler {
     pub(super) fn new(recording: Recording, is_of_command: bool) -> Self {
         Self {
             is_of_command,
+            is_complete: !recording.complete_for.is_zero(),
             seed: recording.seed,
             stalls_left: if recording.stalls { STALLS_MAX } else { 0 },
             ..Self::default()
@@ -118,7 +121,7 @@ impl Sampler {
         progress.successes += 1;
         name.count = progress.successes;
         let is_chosen = was_chosen || is_due(name.count);
-        self.moments += u64::from(is_chosen);
+        self.moments += u64::from(is_chosen && !self.is_complete);
         self.skipped += u64::from(!is_chosen);
         is_chosen.then_some(Sample {
             call: name,
@@ -137,7 +140,8 @@ impl Sampler {
             (FIRST_CALLS, 1)
         };
         let is_turn = fastrand::Rng::with_seed(seed ^ self.total_calls).u64(..every) == 0;
-        move |number| is_turn && (number <= first || is_later_choice(number, seed))
+        let is_complete = self.is_complete;
+        move |number| is_complete || is_turn && (number <= first || is_later_choice(number, seed))
     }
 }
 

@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{
     attributes,
-    disk::{FileId, blocks, index, link_to},
+    disk::{FileId, blocks, hold, index, link_to, open_held},
 };
 
 /// The largest folder, without the holes of its files.
@@ -40,6 +40,8 @@ pub(super) struct Scanned {
     stamps: HashMap<FileId, (u64, SystemTime), foldhash::fast::RandomState>,
     /// The files with several names.
     linked: Vec<FileId>,
+    /// Whether the folder belongs to the user, so that no permission may be changed to read it.
+    pub(super) is_real: bool,
 }
 
 struct Scan<'a> {
@@ -155,7 +157,18 @@ impl Scan<'_> {
     }
 
     fn read(&mut self, path: &Path, metadata: &Metadata) -> io::Result<Content> {
-        let file = File::open(path).map_err(|error| {
+        // A lock file may have no permissions at all, and has nothing to read.
+        if metadata.len() == 0 {
+            return Ok(Content {
+                properties: properties(path, metadata)?,
+                ..Content::default()
+            });
+        }
+        let file = match File::open(path) {
+            Err(_) if !self.earlier.is_real => hold(path).and_then(|it| open_held(&it, false)),
+            opened => opened,
+        };
+        let file = file.map_err(|error| {
             io::Error::other(format!("{} cannot be read: {error}", path.display()))
         })?;
         // Allocated space counts as data once it is cached, so reading ahead would make each scan longer.

@@ -5,7 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use crate::{
     Supervisor, SupervisorError,
     protocol::Request,
-    states::{Aftermath, Recorded, Recording, Restored, State},
+    states::{Aftermath, FileChange, Recorded, Recording, Restored, State},
 };
 
 /// The requests about the crash states of one node. All of them block.
@@ -60,6 +60,18 @@ impl States<'_> {
     /// As for [`States::restore`].
     pub fn place(&self, number: usize, target: PathBuf) -> Result<Aftermath, SupervisorError> {
         self.0.ask("write a state", &Request::Place(number, target))
+    }
+
+    /// The files of the state `number` that may differ from those of the state `base`.
+    ///
+    /// Without a `base`, it lists all files.
+    pub fn compare(
+        &self,
+        base: Option<usize>,
+        number: usize,
+    ) -> Result<Vec<FileChange>, SupervisorError> {
+        self.0
+            .ask("compare states", &Request::Compare(base, number))
     }
 
     /// Writes the data folder of that state to the new folder `target`.

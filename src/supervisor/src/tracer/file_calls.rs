@@ -9,7 +9,7 @@ use super::{State, Tracer, recording::Entered, stops::unless_killed};
 use crate::{
     FileCall, PointAction, Syncs,
     abi::{Call, Register},
-    disk::{Cut, Inspected, Operation, Pending, in_data},
+    disk::{Cut, Inspected, Operation, OutsideCall, Pending, in_data},
     notification::Listener,
     past::Fate,
     syncs::Waiting,
@@ -27,6 +27,8 @@ pub(super) struct Exit {
     recorded: Option<Entered>,
     /// Set if either may need it.
     cut: Option<Cut>,
+    /// Set if a command names a path outside its folder.
+    outside: Option<OutsideCall>,
 }
 
 /// Where a crash point holds a thread.
@@ -78,6 +80,22 @@ impl Tracer {
     }
 
     pub(super) fn on_file_call(&mut self, tracee: Tracee, operation: Operation) -> State {
+        let disk = self.disk.as_ref();
+        let outside = disk.and_then(|it| it.inspect_outside(tracee, &operation));
+        match self.hold_or_enter(tracee, operation) {
+            State::Running => State::from(Exit {
+                outside,
+                ..Exit::default()
+            }),
+            State::Disk(mut exit) => {
+                exit.outside = outside;
+                State::Disk(exit)
+            }
+            held => held,
+        }
+    }
+
+    fn hold_or_enter(&mut self, tracee: Tracee, operation: Operation) -> State {
         if self.frozen.is_some() {
             return State::Held;
         }
@@ -119,7 +137,13 @@ impl Tracer {
     }
 
     pub(super) fn on_file_exit(&mut self, tracee: Tracee, exit: Exit) -> io::Result<State> {
-        let result = tracee.registers()?[Register::Result].cast_signed();
+        let mut result = tracee.registers()?[Register::Result].cast_signed();
+        if let Some((disk, call)) = self.disk.as_mut().zip(exit.outside)
+            && let Some(corrected) = disk.leave_outside(&call, result)
+        {
+            result = corrected;
+            tracee.set(&[(Register::Result, result.cast_unsigned())])?;
+        }
         // A crash may come between the two halves of a synchronous write.
         let (sync, change) = match exit.pending {
             Some(pending) if pending.is_sync() => (Some(pending), None),
@@ -229,6 +253,7 @@ impl Tracer {
             point,
             recorded,
             cut,
+            outside: None,
         })
     }
 
@@ -275,7 +300,11 @@ impl Tracer {
 
 impl From<Exit> for State {
     fn from(exit: Exit) -> Self {
-        if exit.pending.is_none() && exit.point.is_none() && exit.recorded.is_none() {
+        if exit.pending.is_none()
+            && exit.point.is_none()
+            && exit.recorded.is_none()
+            && exit.outside.is_none()
+        {
             Self::Running
         } else {
             Self::Disk(Box::new(exit))

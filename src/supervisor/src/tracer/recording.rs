@@ -16,7 +16,7 @@ use crate::{
     disk::{Cut, Disk, Inspected, Operation},
     error::During as _,
     recorder::{Recorder, Sample, Still},
-    states::{Aftermath, Recorded, Recording, Restored},
+    states::{Aftermath, FileChange, Recorded, Recording, Restored},
     sys::{self, Control},
     tracee::Tracee,
 };
@@ -53,6 +53,11 @@ impl Tracer {
         }
         Ok(Recorded {
             calls: self.points.counts(),
+            mapped: self
+                .disk
+                .as_ref()
+                .map_or_default(|it| it.writable_mappings.clone()),
+            outside: self.disk.as_mut().map_or_default(Disk::take_outside),
             ..recorded.unwrap_or_default()
         })
     }
@@ -79,7 +84,10 @@ impl Tracer {
 
     pub(crate) fn save_folder(&mut self, folder: &Path) -> Result<usize, SupervisorError> {
         const ACTION: &str = "save a folder";
-        self.recorder(ACTION)?.save_folder(folder).during(ACTION)
+        let is_real = self.disk(ACTION)?.data() == folder;
+        self.recorder(ACTION)?
+            .save_folder(folder, is_real)
+            .during(ACTION)
     }
 
     pub(crate) fn save_end(&mut self) -> Result<Vec<crate::State>, SupervisorError> {
@@ -103,6 +111,15 @@ impl Tracer {
     ) -> Result<Aftermath, SupervisorError> {
         const ACTION: &str = "write a state";
         self.recorder(ACTION)?.place(number, target).during(ACTION)
+    }
+
+    pub(crate) fn compare(
+        &mut self,
+        base: Option<usize>,
+        number: usize,
+    ) -> Result<Vec<FileChange>, SupervisorError> {
+        const ACTION: &str = "compare states";
+        self.recorder(ACTION)?.compare(base, number).during(ACTION)
     }
 
     fn recorder(&mut self, action: &str) -> Result<&mut Recorder, SupervisorError> {
@@ -129,12 +146,15 @@ impl Tracer {
         self.recorder.as_mut().filter(|it| it.is_recording())
     }
 
-    /// A write outside the folder also voids the moments of a recording that has reached a limit.
+    /// A write of a server outside its folder also voids the moments of a recording that has reached a limit.
     pub(super) fn note_write(&mut self, tracee: Tracee, operation: &Operation) {
-        if let Some(recorder) = self.recorder.as_mut().filter(|it| it.follows_writes())
-            && let Some(disk) = &mut self.disk
-        {
-            recorder.note_change(disk, tracee, operation);
+        let Some(disk) = &mut self.disk else {
+            return;
+        };
+        if disk.copy().is_some() {
+            disk.note_outside_write(tracee, operation);
+        } else if let Some(recorder) = self.recorder.as_mut().filter(|it| it.follows_writes()) {
+            recorder.note_write(disk, tracee, operation);
         }
     }
 

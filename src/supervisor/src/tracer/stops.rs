@@ -10,7 +10,7 @@ use rustix::{
 
 use super::{State, Tracer};
 use crate::{
-    abi, boot, clock,
+    boot, clock,
     disk::Operation,
     filter::REFUSED,
     notification, restart,
@@ -84,20 +84,19 @@ impl Tracer {
 
     pub(super) fn on_intercepted(&mut self, tracee: Tracee) -> io::Result<State> {
         let call = tracee.call()?;
-        if boot::intercepts(&call) {
+        let operation = Operation::read(tracee, &call);
+        if boot::intercepts(&call, operation.as_ref()) {
             let pending = self.boot_id.and_then(|it| it.enter(tracee, &call));
             return Ok(pending.map_or(State::Running, State::Boot));
         }
         if self.disk.is_some()
-            && let Some(operation) = Operation::of(&call)
+            && let Some(operation) = operation
         {
             return Ok(self.on_file_call(tracee, operation));
         }
         if let Some((_, name)) = REFUSED.iter().find(|(number, _)| *number == call.number) {
             // A kill undoes nothing, and some stores have no other way to write.
-            if call.number != abi::call::OPENAT2
-                && self.disk.as_ref().is_some_and(|it| it.keeps_power)
-            {
+            if self.disk.as_ref().is_some_and(|it| it.keeps_power) {
                 self.blind_spots.unseen.insert((*name).to_owned());
                 return Ok(State::Running);
             }

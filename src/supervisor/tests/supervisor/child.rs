@@ -50,7 +50,8 @@ pub(crate) enum Action {
     HideDescriptors,
     /// Returns the type of the file system of the boot id, and then its bytes.
     ReadBootId,
-    Openat2,
+    /// Truncates a file with `openat2`, by an absolute path that counts from the current folder.
+    Openat2(String),
     /// Runs the action on a thread of its own, which answers when it is done.
     Background(Box<Action>),
     /// Runs these actions, whatever their results are.
@@ -156,12 +157,12 @@ fn run(action: Action, socket: &UnixStream) -> io::Result<Vec<i64>> {
                 .chain(text.bytes().map(i64::from))
                 .collect());
         }
-        Action::Openat2 => drop(openat2(
-            CWD,
-            ".",
-            OFlags::PATH,
+        Action::Openat2(name) => drop(openat2(
+            std::fs::File::open(".")?,
+            format!("/{name}"),
+            OFlags::WRONLY | OFlags::TRUNC,
             Mode::empty(),
-            ResolveFlags::empty(),
+            ResolveFlags::IN_ROOT,
         )?),
         Action::Background(_) => unreachable!("it is not nested"),
         Action::All(actions) => {

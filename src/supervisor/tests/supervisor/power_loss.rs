@@ -300,16 +300,17 @@ fn nothing_starts_or_writes_between_the_cut_and_the_undo() {
 }
 
 #[test]
-fn a_call_that_would_hide_a_truncation_is_not_implemented() {
+fn a_truncation_by_openat2_is_undone() {
     let rig = Rig::new();
-    assert_eq!(rig.start().attempt(&Action::Openat2), Err(libc::ENOSYS));
-    assert!(
-        rig.supervisor
-            .blind_spots()
-            .unwrap()
-            .refused
-            .contains("openat2")
-    );
+    let mut node = rig.start();
+    node.run(&append("log", "kept"));
+    node.run(&fsync("log"));
+    node.run(&Action::Openat2("log".to_owned()));
+    assert_eq!(rig.text("log"), "");
+
+    rig.cut_power(node).unwrap();
+
+    assert_eq!(rig.text("log"), "kept");
 }
 
 #[test]

@@ -26,6 +26,7 @@ pub(crate) const WITH_LOSSES: Recording = Recording {
     has_losses: true,
     stalls: false,
     is_recovery: false,
+    complete_for: std::time::Duration::ZERO,
 };
 
 /// The mode, the number of links and the content of each file or folder.

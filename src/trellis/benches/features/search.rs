@@ -1,5 +1,7 @@
 //! The searches of crash states.
 
+use std::cell::Cell;
+
 use crate::{Case, Cost, Project};
 
 pub(crate) const CASES: &[Case] = &[
@@ -36,11 +38,22 @@ fn all_states(project: &Project, files: usize) -> [Cost; 2] {
     project.shell(&format!(
         "mkdir data; for n in $(seq {files}); do seq 1000 > data/$n; done"
     ));
-    project.write("check", "echo >> ../checks; test -s 1 || test -s 1.gz");
+    project.write("check", "test -s 1 || test -s 1.gz");
     project.shell("chmod +x check");
-    let ours = project.trellis(
-        "crash-test --in=data --jobs=1 --seed=1 --keep-going --check ../check -- gzip --synchronous -r .",
+    let search = project.start_trellis(
+        "crash-test --in=data --jobs=1 --seed=1 --check ../check -- gzip --synchronous -r .",
     );
-    let checks = "cd data; for _ in $(seq $(wc -l < ../checks)); do sh -c ../check; done";
-    [ours, project.shell(checks)]
+    let states = Cell::new(None);
+    search.wait_until(|output| {
+        let (_, rest) = output.split_once("; checking ").unwrap_or_default();
+        states.set(
+            rest.split_once(" states")
+                .map(|(count, _)| count.to_owned()),
+        );
+        rest.contains(" states")
+    });
+    let ours = search.finish(0);
+    let states = states.take().expect("the wait has ended");
+    let checks = format!("cd data; for _ in $(seq {states}); do sh -c ../check; done");
+    [ours, project.shell(&checks)]
 }

@@ -20,6 +20,7 @@ pub(crate) fn run(
     let interrupt = CancellationToken::new();
     let surroundings = Surroundings {
         out: state.settings()?.out.unwrap_or_else(|| OUT.into()),
+        state_folder: state.folder()?,
         state: state.state.clone(),
         config: state.config.clone(),
         variables: RunSettings::from_environment()?,

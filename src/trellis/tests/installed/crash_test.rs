@@ -1,13 +1,16 @@
 //! `trellis crash-test` on shell scripts that save a file in one way or another.
 
-use std::{fs, os::unix::fs::symlink, path::Path, process::Command};
+mod isolation;
+mod reports;
+
+use std::{fs, process::Command};
 
 use test_support::{
     machine::{has, has_namespaces},
     trellis_command::{Printed, TrellisCommand},
 };
 
-use super::{eventually, trellis};
+use super::trellis;
 
 const IN_PLACE: &str = "echo blue > settings";
 const RENAMES: &str = "echo blue > new && mv new settings";
@@ -83,47 +86,73 @@ fn each_way_to_save_a_file_gets_its_verdict_with_and_without_a_check() {
                 "| no colour",
             ],
         );
-        let (report, shown) = reproduce(&trellis, &checked);
-        assert!(report.contains(call), "{report}");
-        assert_eq!(shown, "no colour\n");
+        // The script of a kill needs strace, and has a test of its own.
+        if script != IN_PLACE {
+            let (report, shown) = reproduce(&trellis, &checked);
+            assert!(report.contains(call), "{report}");
+            assert_eq!(shown, "no colour\n");
+        }
     }
     for options in [&[][..], &["--check", CHECK]] {
         crash_test(&trellis, options, SAFE).assert(0, &["no failure in", "(100 %)"]);
     }
-    let grows = "echo purple 1<> settings && sync settings";
-    crash_test(&trellis, &[], grows).assert(1, &["settings has 4 of its 7 new bytes"]);
     crash_test(&trellis, &["--faults", "kills"], RENAMES).assert(0, &["(100 %)"]);
 }
 
 #[test]
-fn no_path_leads_to_the_original_and_other_writes_are_named() {
+fn a_lost_save_is_a_fault_of_its_own() {
     let Some(trellis) = project() else { return };
-    let data = trellis.path("data").canonicalize().unwrap();
-    symlink(&data, trellis.path("link")).unwrap();
-    let script = format!(
-        "echo blue > {}/settings; echo a > ../link/more; echo b > ../elsewhere",
-        data.display()
-    );
-    let check = format!(
-        "grep -q . {}/settings && rm ../link/settings",
-        data.display()
-    );
-    let printed = crash_test(&trellis, &["--check", &check], &script);
-    printed.assert(
-        1,
-        &[
-            "a kill after it resizes settings",
-            "not tested",
-            "/elsewhere",
-        ],
-    );
-    assert_eq!(fs::read_dir(&data).unwrap().count(), 1);
+    for check in [&[][..], &["--check", CHECK]] {
+        let with = |faults| [check, &["--faults", faults]].concat();
+        crash_test(&trellis, check, SYNCS_FILE).assert(1, &[": a lost save: "]);
+        crash_test(&trellis, &with("kills,power-losses"), SYNCS_FILE).assert(0, &[]);
+        crash_test(&trellis, &with("kills,power-losses"), RENAMES).assert(1, &[]);
+        crash_test(&trellis, &with("lost-saves"), SAFE).assert(0, &[]);
+    }
+    let either = ["--check", "grep -qxE 'red|blue' settings"];
+    crash_test(&trellis, &either, SYNCS_FILE).assert(0, &["lost saves were not tested"]);
+    // Neither the size nor the time of the file shows this change.
+    let same = "echo tan > new && touch -r settings new && sync new && mv new settings";
+    crash_test(&trellis, &[], same).assert(1, &["settings has its old content"]);
+}
 
-    // The usual folder of reports is in the current one.
-    let before = fs::read_dir(trellis.path("")).unwrap().count();
-    let printed = trellis.call(&["crash-test", "--", "sh", "-c", "echo blue > data/settings"]);
-    printed.assert(1, &["data/settings is empty"]);
-    assert_eq!(fs::read_dir(trellis.path("")).unwrap().count(), before);
+#[test]
+fn a_pass_needs_a_check_that_fails_on_damaged_files() {
+    let Some(trellis) = project() else { return };
+    let creates = "cp settings copy && sync copy .";
+    let after_success = |check| format!("[ $TRELLIS_SUCCEEDED = 0 ] || {check}");
+    for (check, script, code) in [
+        ("cat settings".to_owned(), SAFE, 2),
+        ("grep . settings | tail -n 1".to_owned(), IN_PLACE, 2),
+        (after_success("grep blue settings"), SAFE, 2),
+        ("grep red settings".to_owned(), creates, 2),
+        (after_success("grep red copy"), creates, 0),
+        (
+            after_success("[ ! -e settings ]"),
+            "rm settings && sync .",
+            0,
+        ),
+    ] {
+        let reason = if code == 2 { "cannot be trusted" } else { "" };
+        crash_test(&trellis, &["--check", &check], script).assert(code, &[reason]);
+    }
+}
+
+#[test]
+fn a_pass_needs_every_state() {
+    let Some(trellis) = project() else { return };
+    // The one careless round is far beyond the first calls of its kind.
+    let late = "for n in $(seq 150); do echo $n > new; [ $n = 141 ] || sync new; mv new settings; sync .; done";
+    let printed = crash_test(&trellis, &["--faults=power-losses"], late);
+    printed.assert(1, &["settings is empty"]);
+
+    // The checks of 20 states take longer than the time limit, however fast the machine is.
+    let many = "for n in $(seq 20); do echo $n > $n; sync $n; done; echo blue > new && sync new && mv new settings";
+    let slow = format!("sleep 1; {CHECK}");
+    let options = ["--for=10s", "--jobs=1", "--check", &slow];
+    let with = |faults| [&options[..], &["--faults", faults]].concat();
+    crash_test(&trellis, &with("kills"), many).assert(2, &["the time was ", "raise --for"]);
+    crash_test(&trellis, &with("kills,lost-saves"), many).assert(1, &["a lost save", "checked "]);
 }
 
 #[test]
@@ -131,9 +160,8 @@ fn a_test_that_could_prove_nothing_ends_with_the_reason() {
     let Some(trellis) = project() else { return };
     let in_place =
         "printf 'b' 1<> settings; sync settings; printf 'bl' 1<> settings; sync settings";
-    let with_cache = &format!("echo b > cache; {SAFE}");
+    let grows = "echo purple 1<> settings && sync settings";
     let with_backup = &format!("mv settings old; sync .; {SAFE}");
-    trellis.write("data/cache", "a");
     for (options, script, reason) in [
         (
             &[][..],
@@ -149,13 +177,8 @@ fn a_test_that_could_prove_nothing_ends_with_the_reason() {
         ),
         (&["--for", "1s"], "sleep 1000", "does not end within 1s"),
         (&[], in_place, "neither its old nor its new content"),
-        (&[], with_cache, "cache is empty; that may be a mere cache"),
-        (
-            &[],
-            with_backup,
-            "settings is missing, which the program may",
-        ),
-        (&[], "echo blue > ../new; mv ../new settings", "set TMPDIR"),
+        (&[], grows, "add --check"),
+        (&[], with_backup, "settings is missing, following a kill"),
     ] {
         crash_test(&trellis, options, script).assert(2, &[reason]);
     }
@@ -164,14 +187,40 @@ fn a_test_that_could_prove_nothing_ends_with_the_reason() {
 }
 
 #[test]
-fn kills_alone_give_no_pass_to_stores_through_a_mapping() {
+fn kills_give_no_pass_to_a_program_that_stores_its_data_through_a_mapping() {
     let has_python = has(&["python3", "--version"], "apt-get install python3");
     let Some(trellis) = project().filter(|_| has_python) else {
         return;
     };
-    let script = r#"python3 -c 'import mmap; file = open("settings", "r+b"); pages = mmap.mmap(file.fileno(), 0); pages[0] = 0; pages[:3] = b"tan"; pages.flush()'"#;
-    let options = ["--faults=kills", "--check=grep -qxE 'red|tan' settings"];
-    crash_test(&trellis, &options, script).assert(2, &["stores to a mapped file"]);
+    let script = |end: &str| {
+        format!(
+            r#"python3 -c 'import mmap; file = open("settings", "r+b"); pages = mmap.mmap(file.fileno(), 0); pages[0] = 0; pages[:3] = b"tan"; {end}'"#
+        )
+    };
+    let check = "--check=grep -qxE 'red|tan' settings";
+    let synced = script("pages.flush()");
+    crash_test(&trellis, &[check], &synced).assert(2, &["in settings through a memory mapping"]);
+    crash_test(&trellis, &[check, "--faults=power-losses"], &synced).assert(0, &[]);
+    // This program makes no file call at all.
+    crash_test(&trellis, &[], &script("")).assert(1, &["a lost save"]);
+}
+
+#[test]
+fn a_file_that_the_program_can_rebuild_needs_a_check_or_an_option() {
+    let Some(trellis) = project() else { return };
+    trellis.write("data/index", "settings\n");
+    let appends = "echo blue > new && sync new && mv new more && sync . && echo 1 > index";
+    crash_test(&trellis, &[], appends).assert(1, &["index is empty"]);
+    crash_test(&trellis, &["--ignore=data/index"], appends).assert(0, &[]);
+    trellis.write(
+        "check",
+        "grep -q red settings && { [ $TRELLIS_SUCCEEDED = 0 ] || grep -q blue more; }",
+    );
+    let checked = crash_test(&trellis, &["--check=sh ../check"], appends);
+    checked.assert(
+        0,
+        &["a crash can empty or remove index, and the check accepts"],
+    );
 }
 
 #[test]
@@ -193,30 +242,6 @@ fn an_ignored_error_of_the_disk_is_found() {
         crash_test(&trellis, &options, script).assert(1, &[fault, call]);
     }
     crash_test(&trellis, &options, SAFE).assert(0, &["3 of 3 states"]);
-}
-
-#[test]
-fn checks_that_disturb_each_other_raise_no_alarm() {
-    let Some(trellis) = project() else { return };
-    let check = "mkdir ../lock && sleep 0.2 && rmdir ../lock";
-    let printed = crash_test(&trellis, &["--jobs", "3", "--check", check], SAFE);
-    printed.assert(0, &["(100 %)"]);
-}
-
-#[test]
-fn an_interrupt_ends_the_program_and_leaves_no_copy() {
-    let Some(trellis) = project() else { return };
-    let script = "echo $$ > ../pid.new; mv ../pid.new ../pid; exec sleep 1000";
-    let run = trellis.start(&["crash-test", "--in", "data", "--", "sh", "-c", script]);
-    eventually("the program", || trellis.path("pid").exists());
-    let pid = fs::read_to_string(trellis.path("pid")).unwrap();
-    let process = Path::new("/proc").join(pid.trim());
-    let output = fs::read_link(process.join("fd/1")).unwrap();
-    run.signal("INT");
-    let (code, text) = run.wait();
-    assert_eq!(code, Some(130), "{text}");
-    eventually("its end", || !process.join("cwd").exists());
-    assert!(!output.parent().unwrap().exists());
 }
 
 #[test]

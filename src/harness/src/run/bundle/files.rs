@@ -8,7 +8,7 @@ use std::{
 };
 
 use readable::masked_source;
-use regex::regex;
+use trellis_report::{has_unmaskable_secret, looks_private};
 use trellis_sessions::{TRIAL_COPY, TRIAL_FILE};
 use trellis_settings::{Dialect, Settings};
 
@@ -110,28 +110,17 @@ fn read(
     usual_mode: Option<u32>,
     lacks_secret: bool,
 ) -> io::Result<Vec<u8>> {
-    let secret_name = regex!(
-        r"(?i)^\.|secret|passw|token|credential|keystore|mnemonic|(?:key|\.env|\.p12|\.pfx|\.jks)$"
-    );
     let metadata = path.metadata()?;
     if !metadata.is_file() || metadata.len() > room {
         return Err(io::Error::other("too large"));
     }
     let bytes = fs::read(path)?;
     let is_secret = |usual_mode: u32| {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let text = String::from_utf8_lossy(&bytes);
         let is_program = metadata.mode() & 0o100 != 0 || is_script(path);
-        // Only a text can be masked.
-        let shows_one = str::from_utf8(&bytes).map_or_else(
-            |_| masked_source(&text) != text,
-            |it| it.contains("PRIVATE KEY-----"),
-        );
-        shows_one
+        let is_toml = path.extension().is_some_and(|it| it == "toml");
+        has_unmaskable_secret(&bytes)
             || !is_program
-                && (usual_mode & !metadata.mode() & 0o044 != 0
-                    || secret_name.is_match(&name)
-                    || lacks_secret && !name.ends_with(".toml"))
+                && (looks_private(path, metadata.mode(), usual_mode) || lacks_secret && !is_toml)
     };
     if usual_mode.is_some_and(is_secret) {
         return Err(io::Error::other("it may be secret"));
