@@ -8,7 +8,7 @@ use std::{
 
 /// A view that cannot be created.
 #[derive(Debug)]
-pub enum PrivateView {}
+pub struct PrivateView(());
 
 /// What one command would see.
 #[derive(Debug)]
@@ -27,8 +27,8 @@ impl PrivateView {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    /// Cannot be called.
+    /// Always fails.
     pub fn apply(&self, _: &mut Command, _: &ViewOptions<'_>) -> io::Result<()> {
-        match *self {}
+        Err(io::ErrorKind::Unsupported.into())
     }
 }

@@ -110,8 +110,8 @@ fn no_real_file_changes_whatever_the_program_and_the_check_do() {
         command.env("HOME", real.join("home")).env("REAL", &real);
         let printed: Printed = command.output().unwrap().into();
         let output = format!("{}{}", printed.out, printed.err);
-        assert!(output.contains("results for CI"), "{script}\n{printed:?}");
         assert!(snapshot(&real) == before, "seed {seed}:\n{script}");
+        assert!(output.contains("results for CI"), "{script}\n{printed:?}");
     }
 }
 
