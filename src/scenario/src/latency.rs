@@ -70,6 +70,8 @@ struct State {
     first_failure: Option<FirstFailure>,
     required: Share,
     may_keep_failing: bool,
+    /// Whether skipped requests alone are no failure.
+    may_miss_rate: bool,
     /// How long a request without a limit of its own waits for its answer, and whether there are such requests.
     answer_within: Duration,
     has_default_limit: bool,
@@ -136,6 +138,7 @@ impl Default for State {
             first_failure: None,
             required: Share::HALF,
             may_keep_failing: false,
+            may_miss_rate: false,
             answer_within: ANSWER_WITHIN,
             has_default_limit: false,
             is_rate_reported: false,
@@ -175,6 +178,16 @@ impl Latencies {
 
     pub(crate) fn may_keep_failing(&self) -> bool {
         self.state.lock().may_keep_failing
+    }
+
+    /// Declares that Trellis itself holds the nodes up, so that the load need not keep its rate.
+    #[doc(hidden)]
+    pub fn allow_missed_rate(&self) {
+        self.state.lock().may_miss_rate = true;
+    }
+
+    pub(crate) fn may_miss_rate(&self) -> bool {
+        self.state.lock().may_miss_rate
     }
 
     pub(crate) fn answer_within(&self) -> Duration {

@@ -28,7 +28,7 @@ use self::{
     protocol::{Answer, Order, Script, keeps_trials},
 };
 use super::transcript::run_expanded;
-use crate::world::{Extension, ScenarioRef, TrellisWorld};
+use crate::world::{Extension, ScenarioRef, Senders, TrellisWorld};
 
 /// How often a state that has failed is checked again after the control, so that the report ends with its failure.
 const REPEATS_MAX: usize = 3;
@@ -128,6 +128,7 @@ impl Worker {
                 return run_expanded(world, step).await;
             }
         };
+        Senders::allow_missed_rate(world);
         let recording = self.script.recording;
         let work = async {
             run_expanded(world, step).await?;

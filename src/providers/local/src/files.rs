@@ -109,19 +109,24 @@ fn copy_file(from: &Path, to: &Path, mode: u32) -> io::Result<()> {
 
 /// The bytes of all files below `folder`, without their holes.
 pub(crate) fn data_size(folder: &Path) -> Result<u64, FileError> {
-    let mut size = 0;
-    for entry in walk(folder) {
-        let (path, metadata) = entry?;
-        if metadata.is_file() {
-            let ranges = File::open(&path).and_then(|file| data_ranges(&file));
-            size += ranges
-                .at(&path)?
-                .iter()
-                .map(|it| it.end - it.start)
-                .sum::<u64>();
+    let size_of = |(path, metadata): (PathBuf, Metadata)| {
+        if !metadata.is_file() {
+            return Ok(0);
         }
-    }
-    Ok(size)
+        let ranges = File::open(&path).and_then(|file| data_ranges(&file));
+        Ok(ranges.at(&path)?.iter().map(|it| it.end - it.start).sum())
+    };
+    walk(folder)
+        .map(|entry| match entry.and_then(size_of) {
+            // A running node may delete a file at any moment.
+            Err(error)
+                if error.source.kind() == io::ErrorKind::NotFound && error.path != folder =>
+            {
+                Ok(0)
+            }
+            size => size,
+        })
+        .sum()
 }
 
 /// The parts of `file` between its holes.

@@ -289,7 +289,7 @@ impl Sender {
         let (due, skipped) = (self.schedule.taken, self.skipped);
         let mut lines = Vec::new();
         let is_kept = Share::from_percent(KEPT_PERCENT_MIN).is_met(due - skipped, due);
-        if !is_kept {
+        if !is_kept && !self.job.latencies.may_miss_rate() {
             lines.push(missed_rate(self.job.per_second.into(), skipped, due));
             lines.extend(self.last_own_error.clone());
             lines.push(REMEDY.to_owned());

@@ -42,6 +42,18 @@ pub(crate) enum JobEnd {
     Lost,
 }
 
+/// Why the job of a worker has decided nothing.
+enum Undecided {
+    /// The worker cannot restore that state at present.
+    Refused,
+    /// Any state would fail by now.
+    Spoilt,
+    /// The scenario of the worker has ended, but not because of a state.
+    Failed(Box<Run>),
+    /// The worker could not be run.
+    Error(SearchError),
+}
+
 impl Ended {
     /// Its row in the table, so far without a folder.
     pub(super) fn row(&self, planned: &Planned, trials: &Trials) -> Row {
@@ -99,32 +111,49 @@ pub(super) async fn attempt(
     planned: &Planned,
     stop: &CancellationToken,
 ) -> Result<Ended, SearchError> {
-    let job_end = match &planned.job {
+    let undecided = match &planned.job {
         Some(job) => match trials.run_job(job, planned.seed, stop).await {
             Ok(reply) => match judge(job, reply) {
                 ControlFlow::Break(ended) => return Ok(ended),
-                ControlFlow::Continue(end) => Some(end),
+                ControlFlow::Continue(undecided) => Some(undecided),
             },
             // A trial will meet an error again, unless only the worker had it.
-            Err(_) => Some(JobEnd::Lost),
+            Err(error) => Some(Undecided::Error(error)),
         },
         None => None,
     };
     let (outcome, run) = run_trial(trials, planned, stop).await?;
+    let job_end = undecided.as_ref().map(|it| match it {
+        Undecided::Refused => JobEnd::Refused,
+        _ => JobEnd::Lost,
+    });
     if matches!(planned.job, Some(Job::Record(..))) && outcome == Outcome::Passed {
-        let reason = "the run that was to save its states has failed, as it does on a full disk";
-        trials.say_once(&keeps_trials(reason));
+        trials.say_once(&keeps_trials(
+            "the run that was to save its states has failed",
+        ));
+        match undecided {
+            Some(Undecided::Error(error)) => trials.say(error),
+            Some(Undecided::Failed(mut run)) => {
+                let folder = run.keep();
+                let report = run.record.report_of(&planned.trial);
+                trials.say(format_args!(
+                    "{report}\nthat run is in {}",
+                    folder.display()
+                ));
+            }
+            _ => {}
+        }
     }
     Ok(Ended::Trial(outcome, Box::new(run), job_end))
 }
 
 /// Continues if a trial must decide.
-fn judge(job: &Job, reply: Reply) -> ControlFlow<Ended, JobEnd> {
+fn judge(job: &Job, reply: Reply) -> ControlFlow<Ended, Undecided> {
     let is_check = matches!(job, Job::Check(..));
     ControlFlow::Break(match reply {
         Reply::Passed(passed) => Ended::Passed(passed),
-        Reply::Refused => return ControlFlow::Continue(JobEnd::Refused),
-        Reply::Spoilt => return ControlFlow::Continue(JobEnd::Lost),
+        Reply::Refused => return ControlFlow::Continue(Undecided::Refused),
+        Reply::Spoilt => return ControlFlow::Continue(Undecided::Spoilt),
         Reply::Ended(run) => match &run.record.verdict {
             // A worker without any state to offer is a plain profile.
             Verdict::Passed if !is_check => Ended::Trial(Outcome::Passed, run, Some(JobEnd::Lost)),
@@ -134,7 +163,7 @@ fn judge(job: &Job, reply: Reply) -> ControlFlow<Ended, JobEnd> {
                 ..
             } if is_check => Ended::FailedState(symptom.clone(), run),
             Verdict::Interrupted => Ended::Trial(no_result(INTERRUPTED), run, Some(JobEnd::Lost)),
-            _ => return ControlFlow::Continue(JobEnd::Lost),
+            _ => return ControlFlow::Continue(Undecided::Failed(run)),
         },
     })
 }

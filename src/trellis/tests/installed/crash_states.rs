@@ -299,6 +299,33 @@ fn a_node_whose_states_cannot_be_saved_keeps_its_trials() {
 }
 
 #[test]
+fn a_load_that_falls_behind_does_not_fail_the_recording() {
+    let trellis = server("", "true", "requests.slow = 'run sleep 1'");
+    trellis.write_scenario(&format!(
+        "{ONE_NODE}
+        And I keep sending slow 20 times a second
+        When I inject random kills for 3 seconds
+        Then NODE_1 is running"
+    ));
+    let mut search = trellis.start(&["explore", "features/a.feature", "--crash-points", "-j1"]);
+    search.wait_for("saved states");
+    search.signal("INT");
+    search.wait();
+}
+
+#[test]
+fn a_recording_that_fails_shows_its_error_and_keeps_its_run() {
+    let fails_once = "! mkdir {{ app.dir }}/../first || { echo no luck; exit 7; }";
+    let trellis = server(fails_once, "true", "");
+    trellis.write_scenario(&format!("{ONE_NODE}\n{KILLS}\nThen NODE_1 is running"));
+    let printed = explore(&trellis, "--during progress --for 0s -j1 --resume table");
+    printed.assert(0, &["to save its states has failed", "no luck"]);
+    let mut lines = printed.out.lines().chain(printed.err.lines());
+    let kept = lines.find_map(|it| it.strip_prefix("that run is in "));
+    assert!(trellis.path(kept.unwrap()).exists());
+}
+
+#[test]
 fn the_clients_of_a_history_return_to_each_state() {
     if !is_selected() || !has_redis() {
         return;

@@ -32,6 +32,13 @@ impl Senders {
         }
     }
 
+    /// Call before a recording, which holds the node at its file calls and so slows the load down.
+    pub(crate) fn allow_missed_rate(world: &TrellisWorld) {
+        if let Ok(load) = world.session::<BackgroundLoad>(VALUE) {
+            load.context.latencies().allow_missed_rate();
+        }
+    }
+
     /// Whether a later step has looked at the load. The few requests of one check would give it another result.
     pub(crate) fn are_judged(&self, world: &TrellisWorld) -> bool {
         let load = world.session::<BackgroundLoad>(VALUE);
