@@ -31,7 +31,7 @@ const FIND_FOLDER: &str = r#"[ ! -f "${0%/*}/reproduce.sh" ] || cd "${0%/*}"
 const FUNCTIONS: &str = r#"make_copy_of() {
     chmod -Rf u+w "$copy"
     rm -rf "$copy" && mkdir -p "${copy%/*}" "$here/changes" && cp -a "$here/$1" "$copy" &&
-        cd "$copy" && in_copy true || exit 2
+        cd "$copy" || exit 2
 }
 # Runs a command in the copy. If the tested folder exists on this machine, the command may find
 # it by itself. So it sees the copy there, and its changes beside it and in HOME are discarded.
@@ -93,7 +93,7 @@ impl Script {
         let (introduction, body) = if let Some(body) = injection {
             (
                 RUNS_PROGRAM,
-                format!("strace -V > /dev/null || exit 2\n{body}"),
+                format!("make_copy_of before\nin_copy strace -V > /dev/null || exit 2\n{body}"),
             )
         } else {
             let succeeded = u8::from(finding.subject.has_succeeded);
@@ -168,8 +168,7 @@ impl Writer<'_> {
             (select(&file), pattern.to_owned())
         };
         Some(format!(
-            "make_copy_of before\n\
-            # strace pauses the program after each of these calls, and prints the call to a pipe.\n\
+            "# strace pauses the program after each of these calls, and prints the call to a pipe.\n\
             # When match number {nth} of the pattern arrives, that pipe kills the program.\n\
             calls={calls}\n\
             export fatal_call='{pattern}'\n\

@@ -88,7 +88,10 @@ fn each_way_to_save_a_file_gets_its_verdict_with_and_without_a_check() {
         );
         // The script of a kill needs strace, and has a test of its own.
         if script != IN_PLACE {
+            // Where the tested folder does not exist, the script needs only a shell.
+            fs::rename(trellis.path("data"), trellis.path("away")).unwrap();
             let (report, shown) = reproduce(&trellis, &checked);
+            fs::rename(trellis.path("away"), trellis.path("data")).unwrap();
             assert!(report.contains(call), "{report}");
             assert_eq!(shown, "no colour\n");
         }
