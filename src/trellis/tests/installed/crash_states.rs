@@ -317,8 +317,9 @@ fn a_load_that_falls_behind_does_not_fail_the_recording() {
 fn a_recording_that_fails_shows_its_error_and_keeps_its_run() {
     let fails_once = "! mkdir {{ app.dir }}/../first || { echo no luck; exit 7; }";
     let trellis = server(fails_once, "true", "");
-    trellis.write_scenario(&format!("{ONE_NODE}\n{KILLS}\nThen NODE_1 is running"));
-    let printed = explore(&trellis, "--during progress --for 0s -j1 --resume table");
+    let kills = KILLS.replace("30 seconds", "3 seconds");
+    trellis.write_scenario(&format!("{ONE_NODE}\n{kills}\nThen NODE_1 is running"));
+    let printed = explore(&trellis, "--for 0s -j1 --resume table");
     printed.assert(0, &["to save its states has failed", "no luck"]);
     let mut lines = printed.out.lines().chain(printed.err.lines());
     let kept = lines.find_map(|it| it.strip_prefix("that run is in "));

@@ -49,7 +49,7 @@ fn an_unknown_field_proves_no_absence_in_a_watch_or_a_load() {
     node.check_with(&settings, &readable, 0, PASSED);
     for steps in [
         &[r#"for 1 second, WEB has item`has("card")` = false"#][..],
-        &[r#"for 1 second, no node has item`tojson` containing secret"#],
+        &["for 1 second, no node has item`tojson` containing secret"],
         &[
             load[0],
             load[1],
