@@ -35,7 +35,7 @@ use rustix::{
 
 use crate::mounts::{OwnMounts, unshare};
 
-/// These contain devices, sockets and interfaces of the kernel, which do not work in an overlay.
+/// Directories with devices, sockets and kernel interfaces, which do not work in an overlay.
 const NEVER_COVERED: [&str; 4] = ["/dev", "/proc", "/run", "/sys"];
 
 /// The plan of a private view. It is made once, and can be applied to many commands.

@@ -1,6 +1,6 @@
 //! `trellis crash-test`: checks each state that a crash of one command could leave in a folder.
 //!
-//! 1. The `program` runs once in the `sandbox`, while the supervisor saves its states as for a node.
+//! 1. The `program` runs once in the `sandbox`, while the supervisor saves its states.
 //!    If the sandbox has changed what the program does, `fidelity` ends the test.
 //! 2. The states become `cases`. The `judge` decides on each, with the user's check or by the
 //!    `contents` of the files. No node has to start, so a state costs only its check.

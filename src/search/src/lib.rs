@@ -56,7 +56,7 @@ pub struct Surroundings {
     pub out: PathBuf,
     /// The folder with the run ledgers.
     pub state_folder: PathBuf,
-    /// The same folder, if the command line names it.
+    /// The value of `--state`, which is passed on to each trial.
     pub state: Option<PathBuf>,
     /// The file of settings, likewise.
     pub config: Option<PathBuf>,

@@ -15,7 +15,7 @@ use crate::{SearchError, error::cannot_write, trial::unique_name};
 
 pub(super) struct Results<'a> {
     test: &'a CrashTest,
-    /// It is created when the first result is written.
+    /// The folder of this test, which is created when the first result is written.
     folder: PathBuf,
     is_temporary: bool,
 }
